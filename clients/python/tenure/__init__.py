@@ -12,7 +12,7 @@ before the first read. The resource must reject tokens below the highest one tha
 
 Modules:
     session    the calls that take leases; `queries` has the reads, and `results` their types
-    takes      the steps that those calls share
+    takes      the steps that those calls share; `turns` spreads a burst of them
     jobs       the calls for jobs; `once` and `period` space the runs
     schedule   asks the cluster which occurrence is due, and runs it
     once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
@@ -27,6 +27,7 @@ Modules:
     taking     lets `async with` enter a call's guard
     claimer    from a `request` to a guard; `once`, `once_for` and `several` build on it
     guard      the program's handle for a lease; `holding` has `run` and the end of a block
+    threads    `in_thread`, for blocking work
     blocks     which code runs under which lease
     grant      extends and ends one grant
     key        instances, and the release of grants that the program does not know of
@@ -36,8 +37,9 @@ Modules:
     clock      elapsed time, as a holder must count it
     call       retries and timeouts of one call
     outcome    the exceptions, and what a response proves (pure)
-    link       one WebSocket connection
-    links      endpoint selection and reconnects
+    link       one WebSocket connection; `silence` notices that its member has stopped answering
+    links      reconnects; `endpoints` has the addresses, and `race` tries them
+    version    follows the cluster version
     cluster    binds a session to one cluster (pure)
     tls, pem   certificates, bearer tokens and their files; `credentials` follows their changes
     refresh    reads files and resolves names on threads of its own
@@ -84,6 +86,7 @@ from .results import (
 )
 from .session import Session, connect
 from .session import open as open
+from .threads import in_thread
 from .watch import Event, Watcher
 
 # Without `open`, so that `import *` does not hide the built-in function.
@@ -120,6 +123,7 @@ __all__ = [
     "Waiter",
     "Watcher",
     "connect",
+    "in_thread",
     "occurrence_key",
     "sync",
 ]

@@ -58,8 +58,7 @@ def from_environment() -> AccessFile | None:
     path = os.environ.get(VARIABLE)
     if not path:
         return None
-    if path.lstrip().startswith("{") or pem.has_token(path) or "-----BEGIN" in path:
-        raise ValueError(f"{VARIABLE} must be a path: write its value to a file with mode 0600")
+    pem.require_path(path, VARIABLE)
     return _read(os.path.abspath(path))
 
 

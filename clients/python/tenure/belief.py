@@ -10,6 +10,7 @@ This module is pure. Times are arguments, in nanoseconds of holder time.
 Invariant: `is_held(now)` is false for `now >= safe_until`, even if the cluster is unreachable.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -28,7 +29,7 @@ class Lost:
     * `given_up`: this session's transfer was refused, and `reason` has the code. The program
       stopped being the holder when the transfer was sent.
     * `unheard`: no extend succeeded in time. The grant may last a little longer in the cluster.
-    * `closed`: the session was closed while a thread, a job or `lead` used the lease.
+    * `closed`: the session was closed while a thread, a task, a job or `lead` used the lease.
     * `cancelled`: a signal or the caller cancelled a job.
     * `timed_out`: a job has run for its `max_time`.
     * `forked`: this process is a child of the holder.
@@ -41,7 +42,7 @@ class Lost:
     token: int
     #: The kind of loss, from the list above.
     why: str
-    #: The operator's reason if it was revoked, or why an extend or a transfer was refused.
+    #: The operator's reason if it was revoked, or why an extend or a transfer failed.
     reason: str | None = None
     #: How the grant ended, if the cluster reported it. It has the fields of `End`.
     end: dict[str, Any] | None = None
@@ -95,6 +96,8 @@ class Belief:
         assert grant["token"] == self.token, "an extend keeps its token"
         if self.lost(now) is not None:
             return
+        #: Returns why the extends have failed since this one, if that is known.
+        self.last_failure: Callable[[], str | None] = lambda: None
         self.ttl_ms: int = grant["ttl_ms"]
         until = safe_until(sent_at, grant)
         if until is not None and (self.safe_until is None or until > self.safe_until):
@@ -114,7 +117,7 @@ class Belief:
     def lost(self, now: int) -> Lost | None:
         """Why the grant is over, or None. The first reason stays."""
         if self._lost is None and self.safe_until is not None and now >= self.safe_until:
-            self._lost = self.doom or Lost(self.token, "unheard")
+            self._lost = self.doom or Lost(self.token, "unheard", self.last_failure())
         return self._lost
 
     def end(self, lost: Lost) -> None:

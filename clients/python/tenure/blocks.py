@@ -23,6 +23,8 @@ class Block:
     #: Whether code in the block learned of a loss from `is_held`, `remaining` or `lost`.
     saw_loss: bool = False
     is_open: bool = True
+    #: The task that has entered the block with `async with`.
+    task: asyncio.Task[object] | None = None
 
 
 _enclosing: ContextVar[tuple[Block, ...]] = ContextVar("tenure_blocks", default=())

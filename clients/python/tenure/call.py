@@ -19,7 +19,7 @@ from . import timers
 from .cancel import CancelScope
 from .clock import MS, SECOND, Clock
 from .link import Link, Reply
-from .links import DIRECT_SINCE, SCHEDULES_SINCE, Links, pause, waiter_pause
+from .links import Links, pause, waiter_pause
 from .outcome import (
     EFFECTS,
     TenureError,
@@ -32,6 +32,7 @@ from .outcome import (
     refusal,
 )
 from .patience import PATIENCE_MAX, SLOW_PATIENCE_DEFAULT
+from .version import DIRECT_SINCE, SCHEDULES_SINCE
 
 #: The shortest ttl that a namespace can allow, in seconds. A call with a shorter one is refused, so
 #: its answer is not urgent.
@@ -133,6 +134,12 @@ class Call:
         attempts = self._unjudged.values()
         return [one for one in attempts if not one.reply.done() or one.reply.result() is not None]
 
+    def last_failure(self) -> str | None:
+        """Why the call has not succeeded so far, if that is known. Thread-safe."""
+        if self._links.causes and not self._links.is_connected:
+            return self._links.unreachable()
+        return f"{self._last['code']}: {self._last['message']}" if self._last else None
+
     async def _retry(
         self, scope: CancelScope, next_seq: Callable[[], int] | None
     ) -> tuple[dict[str, Any], int]:
@@ -210,9 +217,9 @@ class Call:
         # Read the clock before sending, because belief counts from this time.
         sent_at = self._clock.now()
         body, not_after = self._timed(sent_at)
-        if self.verb != "acquire" or self._links.cluster_version < SCHEDULES_SINCE:
+        if self.verb != "acquire" or self._links.version.number < SCHEDULES_SINCE:
             body.pop("standby", None)  # The member would refuse the field.
-        if self.verb == "acquire" and self._links.cluster_version >= DIRECT_SINCE:
+        if self.verb == "acquire" and self._links.version.number >= DIRECT_SINCE:
             body["direct"] = True
         if delay_ms := self._allowed_delay_ms(link, sent_at):
             body["patience_ms"] = delay_ms
@@ -231,7 +238,7 @@ class Call:
                 await link.await_reply(frame, self._left(overdue))
                 if not reply.done() and self._clock.now() >= overdue:
                     overdue = self._clock.now() + int(self._patience * SECOND)
-                    if len(self._links.endpoints) > 1:
+                    if self._links.has_alternative():
                         link.leave("an answer was overdue")
                         self._overdue.append((link, frame))
                         self._listen(attempt, reply, scope)
@@ -306,7 +313,7 @@ class Call:
 
     async def _back_off(self, link: Link, problem: dict[str, Any]) -> None:
         self._tries += 1
-        if problem["code"] != "overloaded" and len(self._links.endpoints) > 1:
+        if problem["code"] != "overloaded" and self._links.has_alternative():
             link.leave(f"{problem['code']}: {problem['message']}")
         said = problem.get("retry_after_ms")
         if said is None and problem["code"] == "late" and self._tries == 1:

@@ -68,18 +68,26 @@ class Claimer:
     def reject_nested(self, request: Request) -> None:
         """Raises NestedHold if the caller would wait for itself."""
         own = self._own(request)
-        if len(own) >= (request.slots or 1):
+        if len(own) < (request.slots or 1):
+            return
+        if blocks.enclosing(own[-1]._grant):
             remedy = (
                 "pass reuse=True to hold to continue under the same grant, "
                 "or wait in a task or thread that starts outside the block"
             )
             raise NestedHold(_held_problem(own[-1], "this code runs under", remedy))
+        # The thread may be serving another request now, which must not share the grant.
+        remedy = (
+            "release it first. If this is another request, as in a thread pool, "
+            "take the lease with owned=False in each request"
+        )
+        raise NestedHold(_held_problem(own[-1], "this task or thread holds", remedy))
 
-    def adopt(self, key: Key, belief: Belief, slot: int | None = None) -> Guard:
+    def adopt(self, key: Key, belief: Belief, owned: bool, slot: int | None = None) -> Guard:
         """Creates the guard of a confirmed grant."""
         key.token = belief.token
         grant = Grant(self.channel, self.keys, key, belief)
-        grant.owner = blocks.caller()
+        grant.owner = blocks.caller() if owned else None
         guard, lease = Guard(grant, slot), (key.namespace, key.name)
         self._guards.setdefault(lease, []).append(guard)
 
@@ -177,7 +185,7 @@ class Claimer:
                     release = key.body(belief.token)
                     now = clock.now()
                 if belief.is_held(now):
-                    return self.adopt(key, belief, grant.get("slot"))
+                    return self.adopt(key, belief, request.owned, grant.get("slot"))
         except BaseException:
             self.keys.leave(key, release)
             raise

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import inspect
+import logging
 import math
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
@@ -10,8 +11,9 @@ from dataclasses import dataclass, field
 from typing import Protocol, TypeVar
 
 from . import blocks, observe
-from .arguments import Duration, check_work, margin_seconds
+from .arguments import Duration, check_work, margin_seconds, seconds
 from .blocks import Block
+from .cancel import CancelScope
 from .channel import Channel
 from .fork import Process, process
 from .guard import Guard
@@ -19,11 +21,14 @@ from .leadership import Health, Leadership, Term, log_cancelled
 from .names import nfc
 from .namespace import DynamicNamespace
 from .observe import Leader
+from .outcome import TenureError
 from .results import Lease
 
 Result = TypeVar("Result")
 #: Waits for the election's lease, with a value and a timeout.
 Hold = Callable[[str | None, Duration | None], Awaitable[Guard]]
+
+_log = logging.getLogger("tenure")
 
 
 class Host(Protocol):
@@ -125,20 +130,26 @@ class Election:
         return observe.leaders(self._host._channel, lease)
 
     async def lead(
-        self, work: Callable[[Guard], Awaitable[Result]], *, stop_margin: Duration = 0
+        self,
+        work: Callable[[Guard], Awaitable[Result]],
+        *,
+        stop_margin: Duration = 0,
+        restart_after: Duration | None = None,
     ) -> Result | None:
         """Campaigns, and runs `work(guard)` in each term. After a loss or a revoke, it cancels the
         work, waits for its end, steps down, and campaigns again. If no extend succeeds, it cancels
-        the work `stop_margin` before the loss.
+        the work `stop_margin` before the loss. For blocking work, pass `tenure.in_thread(function)`.
 
         Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and returns its result or raises its exception. It outlasts every outage.
+        down, and returns its result or raises its exception. It outlasts every outage. With
+        `restart_after`, it logs that exception instead, pauses that long, and campaigns again.
 
         A work that releases its lease or resigns is not cancelled, and so ends by itself. SIGTERM
         and the cancellation of this task act like `stop`, but their exception passes through. In a
         forked child that returns from the work, the call returns None."""
         check_work("lead", work)
-        with self._leading(stop_margin) as leadership:
+        caller = CancelScope()
+        with self._leading(stop_margin, restart_after) as leadership:
             while True:
                 cancelled = asyncio.Event()
                 if (term := await leadership.begin_term(cancelled.set)) is None:
@@ -146,6 +157,10 @@ class Election:
                 try:
                     if not leadership.is_stopped and (done := await _run(term, cancelled, work)):
                         return done[0]
+                except (Exception, asyncio.CancelledError) as error:
+                    # The work can also fail with the CancelledError of a task that it awaits.
+                    if caller.is_ending() or not leadership.restarts_after(self.name, error):
+                        raise
                 finally:
                     await leadership.end_term()
 
@@ -175,13 +190,16 @@ class Election:
         return self._candidacies.setdefault(process(), _Candidacy())
 
     @contextlib.contextmanager
-    def _leading(self, stop_margin: Duration) -> Iterator[Leadership]:
+    def _leading(
+        self, stop_margin: Duration, restart_after: Duration | None
+    ) -> Iterator[Leadership]:
         margin = margin_seconds(stop_margin, self._ttl)
+        pause = None if restart_after is None else seconds("restart_after", restart_after)
         leaderships = self._host._leaderships
         own = self._own
         if not own.running.acquire(blocking=False):
             raise self._in_progress("a call of lead")
-        leadership = own.leadership = Leadership(self._host._channel, self.campaign, margin)
+        leadership = own.leadership = Leadership(self._host._channel, self.campaign, margin, pause)
         try:
             leaderships.add(leadership)
             if self._is_stopped:
@@ -189,6 +207,9 @@ class Election:
             yield leadership
         except Exception as error:
             leadership.failure = error
+            # A service may never await this task, and would then run without a leader unnoticed.
+            message = "lead has failed with %r: this process no longer campaigns for %r"
+            _log.error(message, error, self.name, exc_info=not isinstance(error, TenureError))
             raise
         finally:
             leaderships.discard(leadership)
@@ -218,7 +239,10 @@ async def _run(
             if not term.is_cancelled:
                 started = work(term.guard)
                 if not inspect.isawaitable(started):
-                    raise TypeError("lead needs an async function: for others, use tenure.sync")
+                    raise TypeError(
+                        "lead needs an async function: for blocking work, pass "
+                        "tenure.in_thread(function), or use tenure.sync"
+                    )
                 results.append(await started)
         except BaseException as error:  # In a task, SystemExit would stop the loop at once.
             errors.append(error)

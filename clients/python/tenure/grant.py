@@ -8,6 +8,7 @@ held ─┬─ release or transfer ─────────────▶ re
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Callable
 from typing import Any
 
@@ -25,6 +26,8 @@ REASON_SECONDS = 0.25
 #: A release with a cooldown is timed as if its ttl were at most this, in seconds. Its retries are
 #: then at most a second apart.
 COOLDOWN_TTL_MAX = 8.0
+
+_log = logging.getLogger("tenure")
 
 
 class Grant:
@@ -46,6 +49,10 @@ class Grant:
         self.ended_at: int | None = None
         #: The task or thread that asked for the grant, until a `with` block takes it over.
         self.owner: object = None
+        #: The tasks that are in an `async with` block of the grant.
+        self.tasks: list[asyncio.Task[Any]] = []
+        #: For each running call of `guard.run`, the function with which a close cancels it.
+        self.runs: list[Callable[[], None]] = []
         #: Why the work must end, although the grant is still extended.
         self.stop: Lost | None = None
         #: How long before `safe_until` the work must stop, in ns.
@@ -56,6 +63,7 @@ class Grant:
         self._is_release_due = False
         self._keys = keys
         self._has_ended = False
+        self._has_warned = False
         self._extend_started = 0
         #: The task that extends the grant. A short hold ends before a timer starts that task.
         self._keeper: asyncio.Task[None] | None = None
@@ -87,6 +95,12 @@ class Grant:
         was_stalled = lost.why == "unheard" and self._extend_started < self._extend_at()
         return LeaseLost(self.key.name, lost, was_stalled)
 
+    def warn(self, problem: object) -> None:
+        """Logs the grant's loss, or the first notice of it. Tell the work first: a log can block."""
+        if not self._has_warned:
+            self._has_warned = True
+            _log.warning("%s", problem)
+
     def settle(self) -> None:
         """If the grant is over, notifies the listeners and starts the cleanup. Idempotent."""
         lost = self.lost()
@@ -97,6 +111,8 @@ class Grant:
             self._is_release_due = self.awaits_work() and not is_gone
             if not self._is_release_due:
                 self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
+            if lost.why != "released" or lost.end is not None:
+                self.warn(self.error(lost))
 
     def end(self, lost: Lost) -> None:
         """Ends the belief and the extends, and sends nothing."""
@@ -106,6 +122,13 @@ class Grant:
         self._stop_extends()
         for listener in list(self.listeners):
             listener()
+
+    def abandon(self) -> None:
+        """The session closes under running work. Belief ends, but only `give_up` releases the
+        grant, because a release would admit the next holder while the work continues."""
+        if self.lost() is None:
+            self._is_release_due = True
+            self.end(Lost(self.belief.token, "closed"))
 
     def report(self, lost: Lost) -> None:
         """The cluster has reported the grant's end."""
@@ -150,6 +173,7 @@ class Grant:
                 self._keys.leave(self.key, self.key.body(self.belief.token))
             return None
         self.channel.check_usable()
+        self._warn_of_doom()
         self.is_given_up = True
         self.end(Lost(self.belief.token, "released" if verb == "release" else "transferred"))
         return self.channel.spawn(self._send_end(verb, fields, after))
@@ -164,6 +188,9 @@ class Grant:
         call = self.channel.call(
             "extend", body, ttl=self.ttl, ends=ends, is_keep_alive=is_keep_alive
         )
+        # Belief usually ends during this call, before the call can raise its error.
+        earlier = self.belief.last_failure()
+        self.belief.last_failure = lambda: call.last_failure() or earlier
         try:
             grant, sent_at = await call.run()
         except TenureError as error:
@@ -189,9 +216,15 @@ class Grant:
         if self._keeper is not None:
             self._keeper.cancel()
 
+    def _warn_of_doom(self) -> None:
+        if doom := self.belief.doom:
+            cause = f"{doom.why}: {doom.reason}" if doom.reason else doom.why
+            self.warn(f"lease {self.key.name!r}: token {doom.token} is ending: {cause}")
+
     def _announce_doom(self) -> None:
         for listener in list(self.doom_listeners):
             listener()
+        self._warn_of_doom()
 
     async def _send_end(
         self, verb: str, fields: Fields, after: asyncio.Task[Any] | None
@@ -205,6 +238,9 @@ class Grant:
             await self._call_end(verb, fields, cooldown_end)
             retry = None
         except Refused as no:
+            # The extends stop before the release, so an expiry in between is no loss.
+            if (lost := reported_loss(self.belief.token, no.problem)) and lost.why == "revoked":
+                self.warn(self.error(lost))
             # After a refused transfer or cooldown, the grant still needs a plain release.
             # `unauthenticated` does not refuse the cooldown, so the retry keeps it.
             if not fields or no.code in GONE:
@@ -242,7 +278,11 @@ class Grant:
         while self.channel.until(self.safe_until - self._margin):
             await self.channel.sleep_until(self.safe_until - self._margin)
         why = self.belief.doom.why if self.belief.doom else "unheard"
-        self.stop_work(why, f"no extend succeeded before the margin of {self._margin / SECOND:g} s")
+        reason = f"no extend succeeded before the margin of {self._margin / SECOND:g} s"
+        if failure := self.belief.last_failure():
+            reason += f": {failure}"
+        self.stop_work(why, reason)
+        self.warn(f"lease {self.key.name!r} is almost lost, so its work must stop: {reason}")
 
     # A large margin must leave an extend the time for a second attempt.
     def _extend_at(self) -> int:

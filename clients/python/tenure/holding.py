@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
-from . import blocks, timers
+from . import blocks, threads, timers
 from .belief import Lost
 from .blocks import Block
 from .cancel import CancelScope
@@ -36,6 +36,8 @@ class Holding:
         self._is_borrowed = False
         #: Whether the outermost block has ended.
         self._is_finished = False
+        #: Whether the session's close has cancelled a call of `run`.
+        self._is_closing = False
 
     def is_held(self) -> bool:
         """Whether this process may act as the holder now. Thread-safe."""
@@ -43,13 +45,18 @@ class Holding:
 
     def remaining(self) -> float:
         """The seconds until the lease is lost unless an extend succeeds; zero if it is not held."""
+        if threads.is_cancelled(self._grants[0]):
+            return 0.0
         remaining = min(grant.remaining() for grant in self._grants)
         if not remaining:
             self._note_loss_seen()
         return remaining
 
     def ensure_held(self) -> None:
-        """Raises LeaseLost unless the lease is held. Thread-safe."""
+        """Raises LeaseLost unless the lease is held. Thread-safe. In a cancelled call of
+        `in_thread`, it raises CancelledError."""
+        if threads.is_cancelled(self._grants[0]):
+            raise asyncio.CancelledError
         if error := self._error():
             raise error
 
@@ -79,7 +86,8 @@ class Holding:
         self, work: Awaitable[Result] | Callable[..., Awaitable[Result]], /, *args: Any
     ) -> Result:
         """Awaits `work`, or `work(*args)`, and returns its result. If the lease is lost, cancels
-        the work, waits until it has ended, and raises LeaseLost. Does not release the lease."""
+        the work, waits until it has ended, and raises LeaseLost. So does the session's close. Does
+        not release the lease. For blocking work, pass `tenure.in_thread(function)`."""
         if error := self._error() or self._interruption():
             if isinstance(work, Coroutine):
                 work.close()
@@ -122,7 +130,11 @@ class Holding:
             grant.settle()
 
     async def __aenter__(self) -> Self:
-        self._open_block()
+        block = self._open_block()
+        block.task = asyncio.current_task()
+        if block.task is not None:
+            for grant in self._grants:
+                grant.tasks.append(block.task)
         return self
 
     async def __aexit__(
@@ -135,7 +147,7 @@ class Holding:
         error = self._failure(block, error)
         loss = await self._finish(block, error)
         if loss is not None and error is None and self._has_handled_loss(block):
-            _log.warning("%s", loss)
+            self._grants[0].warn(loss)
         elif loss is not None:
             loss.raise_or_note(error)
 
@@ -148,12 +160,32 @@ class Holding:
         return error
 
     def _interruption(self) -> LeaseLost | None:
-        """Why a job must end while its leases are held. Ask only in order to tell the job."""
-        return None
+        """Why the work must end while its leases are held. Ask only in order to tell the work."""
+        if not self._is_closing:
+            return None
+        grant = self._grants[0]
+        return grant.error(Lost(grant.belief.token, "closed"))
 
-    def _working(self, _cancel: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
-        """Surrounds the work of `run`. A job's interruption calls the function."""
-        return contextlib.nullcontext()
+    @contextlib.contextmanager
+    def _working(self, cancel: Callable[[], None]) -> Iterator[None]:
+        """Surrounds the work of `run`. An interruption calls `cancel`."""
+        grants = self._grants
+        outer = (grant for grant in blocks.enclosing_grants() if grant.channel is self._channel)
+        is_in_job_or_term = any(grant.awaits_work() for grant in outer)
+
+        def on_close() -> None:
+            # A close cancels a job or a term as a whole, and its cleanup may still use locks.
+            if not is_in_job_or_term:
+                self._is_closing = True
+                cancel()
+
+        for grant in grants:
+            grant.runs.append(on_close)
+        try:
+            yield
+        finally:
+            for grant in grants:
+                grant.runs.remove(on_close)
 
     def _repeat_cancellation(self, task: asyncio.Task[Any]) -> Repeater:
         return Repeater(task, self._subject(), self._error)
@@ -188,6 +220,9 @@ class Holding:
         block = own[-1] if own else next(iter(self._blocks), Block(self._grants, releases=True))
         self._blocks = [other for other in self._blocks if other is not block]
         block.is_open = False
+        if block.task is not None:
+            for grant in block.grants:
+                grant.tasks.remove(block.task)
         return block
 
     async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
@@ -274,8 +309,8 @@ def _awaitable(
     started = work(*args) if callable(work) else work
     if not inspect.isawaitable(started):
         raise TypeError(
-            "run needs a coroutine or an async function, because it cannot cancel a blocking "
-            "function: use tenure.sync for blocking work"
+            "run needs a coroutine or an async function: for blocking work, pass "
+            "tenure.in_thread(function), or use tenure.sync"
         )
     return started
 

@@ -36,8 +36,6 @@ class JobGuard(Guard):
         self._received: Lost | None = None
         #: The tasks that may end the job, each with its number of cancellations before the job.
         self._tasks: dict[asyncio.Task[object], int] = {}
-        #: One item for each running call of `run`.
-        self._runs: list[object] = []
         #: One for each open `with` block.
         self._sigterm_watches: dict[Block, SigtermWatch] = {}
         grant.began = self._channel.clock.now()
@@ -78,7 +76,7 @@ class JobGuard(Guard):
         async def watch() -> None:
             await self._channel.sleep_until(ends)
             reason = f"it has run for its max_time of {max_time:.12g} s"
-            if not self._runs:
+            if not self._grant.runs:
                 _log.warning("the job %r must stop, but is not in guard.run: %s", self.name, reason)
             self._grant.stop_work("timed_out", reason)
 
@@ -88,7 +86,7 @@ class JobGuard(Guard):
         """Whether a close by this task or thread must wait for the job. Thread-safe."""
         if all(grant.lost() for grant in self._grants):
             return False
-        if self._blocks or self._runs:
+        if self._blocks or self._grant.runs:
             return True
         owner = None if self._grant.owner is closer else self._grant.owner
         if isinstance(owner, threading.Thread):
@@ -116,12 +114,8 @@ class JobGuard(Guard):
             if self._interruption():
                 cancel()
 
-        self._runs.append(cancel)
-        try:
-            with self._listening(on_change, with_doom=True):
-                yield
-        finally:
-            self._runs.remove(cancel)
+        with super()._working(cancel), self._listening(on_change, with_doom=True):
+            yield
 
     def _open_block(self) -> Block:
         block = super()._open_block()

@@ -179,6 +179,7 @@ class Jobs(Takes):
         take: Callable[[Request], Awaitable[JobGuard]],
     ) -> JobGuard:
         """Waits for the cluster until `wait_end`, checks its version, and calls `take`."""
+        await self._state.turns.pace()
         margin = margin_seconds(stop_margin, request.ttl_ms / 1_000)
         ends = with_slack(wait_end)
         if ends is not None and self._connects_first:

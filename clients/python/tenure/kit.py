@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
-from .links import PORT_DEFAULT
+from .endpoints import PORT_DEFAULT
 from .namespace import VARIABLE as NAMESPACE_VARIABLE
 from .settings import VARIABLE
 

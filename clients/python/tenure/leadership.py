@@ -4,7 +4,8 @@
         ▲                          └─ loss, revoke, margin, stop: cancelled ─┘       │
         └──────────────────────── unless stopped, or the work has ended by itself ───┘
 
-Only `end_term` releases a lease that is still held, and its caller has waited for the work.
+Only `end_term` releases a lease that is still held, and its caller has waited for the work. With
+`restart_after`, a work that fails by itself also leads to `begin_term`, which then pauses first.
 """
 
 import asyncio
@@ -15,7 +16,6 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from . import blocks, timers
-from .belief import Lost
 from .cancel import CancelScope
 from .channel import Channel
 from .clock import SECOND
@@ -133,8 +133,15 @@ class Leadership:
     """Any thread may call `stop` and read the fields. The rest runs on the session's loop."""
 
     def __init__(
-        self, channel: Channel, campaign: Callable[[], Awaitable[Guard]], stop_margin: float
+        self,
+        channel: Channel,
+        campaign: Callable[[], Awaitable[Guard]],
+        stop_margin: float,
+        restart_after: float | None,
     ) -> None:
+        self._restart_after = restart_after
+        #: The pause before the next campaign, in seconds.
+        self._pause = 0.0
         self._stop_margin = stop_margin
         self.channel, self._campaign = channel, campaign
         self.is_stopped = False
@@ -156,14 +163,26 @@ class Leadership:
         """Stops, and lets the lease expire. A release would admit the next leader while the work
         still runs."""
         self.stop()
-        if self.term is not None and self.term.guard._grant.lost() is None:
-            self.term.guard._grant.end(Lost(self.term.guard.token, "closed"))
+        if self.term is not None:
+            self.term.guard._grant.abandon()
+
+    def restarts_after(self, name: str, error: BaseException) -> bool:
+        """The work has failed by itself. Returns whether `lead` campaigns again."""
+        if self._restart_after is None:
+            return False
+        self._pause = self._restart_after
+        message = "the work of election %r has failed with %r: campaigning again in %g s"
+        _log.error(message, name, error, self._pause, exc_info=error)
+        return True
 
     async def begin_term(self, cancel_work: Callable[[], object]) -> Term | None:
         """Campaigns. None after `stop`."""
         self._loop = asyncio.get_running_loop()
         with CancelScope() as scope:
             self._cancel = scope.cancel
+            if self._pause and not self.is_stopped:
+                await timers.sleep(self._pause)
+                self._pause = 0.0
             if not self.is_stopped and (guard := await retry(self.channel, self._campaign)):
                 self.term = Term(guard, cancel_work)
                 self._cancel = self.term.cancel

@@ -65,8 +65,9 @@ class Lifecycle(Queries):
         self._channel.clock = clock
 
     async def close(self) -> None:
-        """Stops the jobs and the calls of `lead`, releases the leases within 5 s, and closes
-        the connection. A forked child closes only what it has opened itself."""
+        """Cancels the jobs and the work of `lead` and `guard.run`, releases the leases within 5 s,
+        and closes the connection. If work or another task's block still runs after 3 s, its lease
+        is left to expire. A forked child closes only what it has opened itself."""
         states = self._own_states()
         try:
             async with contextlib.AsyncExitStack() as stack:

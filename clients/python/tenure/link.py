@@ -22,6 +22,7 @@ from .credentials import Credentials
 from .dial import Resolver, dial
 from .fork import process
 from .outcome import STANDING
+from .silence import SilenceDetector
 from .tickets import keep_ticket
 from .websocket import Socket
 
@@ -60,19 +61,22 @@ class Stream:
 
 class Link:
     """An open connection. Calls `lost` once it accepts no more calls, and `going` when the member
-    asks the session to use another member, with the delay in seconds."""
+    asks the session to use another member. Calls `silent` when the member has answered neither an
+    acquire or wait nor the ping after it."""
 
     def __init__(
         self,
         socket: Socket,
         credentials: Credentials,
         lost: Callable[["Link"], None],
-        going: Callable[["Link", float], None],
+        going: Callable[["Link"], None],
+        silent: Callable[["Link"], None],
     ) -> None:
         self.credentials = credentials
         #: Why it accepts no more calls.
         self.cause: str | None = None
         self._socket, self._lost, self._going = socket, lost, going
+        self.silence = SilenceDetector(socket, lambda: silent(self))
         self._last = 0
         self._pending: dict[int, asyncio.Future[Reply]] = {}
         #: Wakes the task that is in `await_reply`, by frame.
@@ -109,7 +113,8 @@ class Link:
         credentials: Credentials,
         within: float,
         lost: Callable[["Link"], None],
-        going: Callable[["Link", float], None],
+        going: Callable[["Link"], None],
+        silent: Callable[["Link"], None],
     ) -> "Link":
         """Connects and waits for the member's `welcome`, for at most `within` seconds."""
         tls, token = credentials.context, credentials.token
@@ -135,11 +140,11 @@ class Link:
             return socket
 
         try:
-            async with timers.timeout(within):
+            async with timers.timeout_in_ticks(within):
                 found = await resolver.resolve(host.strip("[]"), int(port), within / 4)
                 socket = await dial(found, within, upgrade, lambda one: one.transport.abort())
                 keep_ticket(socket.transport.get_extra_info("ssl_object"))
-                link = Link(socket, credentials, lost, going)
+                link = Link(socket, credentials, lost, going, silent)
                 try:
                     await link._greet()
                 except BaseException:
@@ -150,7 +155,7 @@ class Link:
             raise TimeoutError(f"it did not answer within {within:.1f} s") from None
         except InvalidStatus as error:
             if error.response.status_code == HTTPStatus.UNAUTHORIZED:
-                raise CredentialRejected(str(error)) from None
+                raise CredentialRejected(_with_reason(error)) from None
             if error.response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
                 raise MemberNotReady(str(error)) from None
             if error.response.status_code != HTTPStatus.BAD_REQUEST:
@@ -178,6 +183,8 @@ class Link:
         self._pending[frame] = future
         if verb in STANDING:
             self._standing.add(frame)
+        if verb in ("acquire", "wait"):
+            self.silence.expect(frame)
         if verb == "watch":
             self._streams[frame] = Stream()
         if verb == "claim":
@@ -211,7 +218,9 @@ class Link:
     def forget(self, frame: int) -> None:
         """Drops a reply that is no longer needed, and cancels the call if the member keeps it
         open."""
-        self._pending.pop(frame, None)
+        is_unanswered = self._pending.pop(frame, None) is not None and frame not in self._standing
+        if is_unanswered and self.cause is None and self._process == process():
+            self.silence.expect(frame)  # A short deadline ends a call before it can fail over.
         if stream := self._streams.pop(frame, None):
             stream.queue.put_nowait(None)  # Wakes its reader.
         # A forked child must not write to its parent's connection.
@@ -234,6 +243,7 @@ class Link:
         answered."""
         if self.cause is None:
             self.cause = cause
+            self.silence.close()
             self._lost(self)
             for frame in list(self._standing):
                 self._answer(frame, None)
@@ -303,7 +313,7 @@ class Link:
 
     async def _ping(self, within: float) -> None:
         try:
-            async with timers.timeout(within):
+            async with timers.timeout_in_ticks(within):
                 await (await self._socket.ping())
         except (OSError, WebSocketException):
             self.leave("no response to a ping")
@@ -331,7 +341,7 @@ class Link:
             self.lose("a frame that the server could not read")
         elif "going" in push:
             self.away_after = push["going"]["reconnect_after_ms"] / 1_000
-            self._going(self, self.away_after)
+            self._going(self)
 
     def _notify_listener(self, frame: int, reply: Reply) -> None:
         self._claims.discard(frame)
@@ -341,6 +351,7 @@ class Link:
 
     def _answer(self, frame: int, reply: Reply) -> None:
         if reply is not None:
+            self.silence.answered(frame)
             self._notify_listener(frame, reply)
             cancelled = self._cancels.pop(frame, None)
             if cancelled is not None and "cancelled" in reply and cancelled not in self._direct:
@@ -372,6 +383,13 @@ class Link:
                     }
                 )
                 self.forget(frame)
+
+
+def _with_reason(error: InvalidStatus) -> str:
+    try:
+        return f"{error}: {json.loads(error.response.body)['error']['message']}"
+    except (ValueError, KeyError, TypeError):  # A proxy has responded.
+        return str(error)
 
 
 def u64s_read(fields: dict[str, Any]) -> dict[str, Any]:

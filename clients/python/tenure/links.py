@@ -1,7 +1,7 @@
 """Keeps one connection (link) open, and fails over to the next endpoint.
 
 connect ──▶ opening ──▶ current
-   ▲           │ failed    │ lost, timed out, or asked to move
+   ▲           │ failed    │ lost, timed out, silent, or asked to move
    └──backoff──┴───────────┘
 """
 
@@ -9,26 +9,27 @@ import asyncio
 import contextlib
 import logging
 import random
-import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from ssl import SSLContext
+from typing import Any
 
 from . import native, timers, tls
 from .cluster import Belonging, ForeignCluster
 from .credentials import CredentialSource
 from .dial import Resolver
+from .endpoints import refresher
 from .fork import Process, process
 from .link import CredentialRejected, Link, MemberNotReady
 from .mistakes import warn_once
 from .outcome import OtherCluster, Refused, TenureError, Unavailable
 from .patience import ResponseTimes
+from .race import race
 from .refresh import Refreshed
+from .version import ClusterVersion
 
 CONNECT_SECONDS_MAX = 2.0
 #: The pauses before the first connection's retries after a 503, in seconds.
 NOT_READY_PAUSES = (0.5, 0.5, 1.0, 1.0, 2.0)
-#: While a grant could expire, an endpoint connects this long before the next one starts too.
-HEAD_START_SECONDS = 0.5
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
 SPREAD_SECONDS = 0.25
 #: How long the cluster keeps the place of a waiter whose acquire was cut, in seconds.
@@ -39,45 +40,11 @@ RETURN_SECONDS_MAX = 0.5
 OUTAGE_ROUNDS = 4
 #: The shortest time between two warnings about an outage, in seconds.
 OUTAGE_LOG_SECONDS = 60.0
-#: How often a connected session reads its token file, in seconds.
-TOKEN_POLL_SECONDS = 2.0
-#: The first cluster version with schedules, standbys, and reports of timeouts.
-SCHEDULES_SINCE = 10
-#: The first cluster version with direct acquires, which can take a free lease in one log entry.
-DIRECT_SINCE = 11
-PORT_DEFAULT = 7400
+#: How often a connected session reads its token file or access file, in seconds.
+FILE_POLL_SECONDS = 2.0
 CLOSED = "this session is closed; open another"
-#: A path that needs no escaping, and that no proxy normalizes.
-_PREFIX = re.compile(r"(/(?!\.\.?(/|$))[A-Za-z0-9._~-]+)*")
 
 _log = logging.getLogger("tenure")
-
-
-def endpoint(text: str) -> str:
-    """`HOST:PORT` or `https://HOST:PORT` from what a user wrote. The schemes `http`, `https`, `ws`
-    and `wss`, and the port, are optional. Behind a proxy, a path prefix may follow."""
-    scheme, found, rest = text.strip().rpartition("://")
-    authority, slash, path = rest.removesuffix("/").partition("/")
-    host, colon, port = authority.rpartition(":")
-    if not colon or port.endswith("]"):
-        host, port = authority, str(PORT_DEFAULT)
-    secured = scheme in ("https", "wss")
-    well = (
-        host
-        and (not found or secured or scheme in ("http", "ws"))
-        and port.isdecimal()
-        and 0 < int(port) < 65_536
-        and _PREFIX.fullmatch(slash + path)
-    )
-    if (
-        not well
-        or any(letter in host for letter in "/@ ?#")
-        or (":" in host and not host.startswith("["))
-    ):
-        raise ValueError(
-            f"{text!r} is not an endpoint: write HOST:PORT, such as localhost:{PORT_DEFAULT}, or https://HOST:PORT"
-        )
-    return f"{'https://' if secured else ''}{host}:{port}{slash}{path}"
 
 
 def pause(tries: int, ttl: float | None) -> float:
@@ -117,6 +84,7 @@ class Links:
         at_stake: Callable[[], float | None],
     ) -> None:
         self.endpoints = endpoints
+        self._endpoint_file = refresher(endpoints)
         self._credentials = CredentialSource(tls, token)
         #: Each endpoint's latest failure since the last successful connection.
         self.causes: dict[str, str] = {}
@@ -129,8 +97,7 @@ class Links:
         self.rejection_listeners: set[Callable[[TenureError], None]] = set()
         #: The only holder name that the credential may use, if a member has named one.
         self.holder: str | None = None
-        #: The cluster version in the latest response to `hello`, or 0.
-        self.cluster_version = 0
+        self.version = ClusterVersion()
         self._resolver = Resolver()
         self.responses = ResponseTimes()
         self._at_stake = at_stake
@@ -144,8 +111,8 @@ class Links:
         self._seeking: asyncio.Task[None] | None = None
         #: The address of the current link.
         self._at = ""
-        self._moving: asyncio.Task[None] | None = None
-        self._following: asyncio.Task[None] | None = None
+        #: The latest background task for each purpose.
+        self._tasks: dict[str, asyncio.Task[None]] = {}
         self._belonging = Belonging()
         #: Endpoints of other clusters that were reported, each once.
         self._reported: set[str] = set()
@@ -169,6 +136,10 @@ class Links:
     def is_connected(self) -> bool:
         """Whether the session has a link now. Thread-safe."""
         return self._current is not None and not self.closed
+
+    def has_alternative(self) -> bool:
+        """Whether a reconnect would try another endpoint than that of the current link."""
+        return self.endpoints != [self._at]
 
     def check_open(self) -> None:
         """Raises Unavailable if the session is closed, or belongs to another process."""
@@ -244,16 +215,16 @@ class Links:
             self._urgent_ttls.remove(ttl)
 
     def unreachable(self) -> str:
-        """An error message with each failed endpoint and its cause."""
+        """An error message with each failed endpoint and its cause. Thread-safe."""
         remedy = "start a member, or correct the endpoints"
-        if any(isinstance(one, CredentialRejected) for one in self._rejections.values()):
+        if any(isinstance(one, CredentialRejected) for one in self._rejections.copy().values()):
             remedy = "put a valid token in TENURE_CREDENTIAL or TENURE_TOKEN_FILE, or pass token="
         return f"no endpoint could be reached: {self._causes()}; {remedy}"
 
     async def close(self) -> None:
         """Closes all links."""
         self.is_closed = True
-        tasks = [task for task in (self._seeking, self._moving, self._following) if task]
+        tasks = [task for task in (self._seeking, *self._tasks.values()) if task]
         for task in tasks:
             task.cancel()
         if tasks:
@@ -262,7 +233,12 @@ class Links:
         await asyncio.gather(*(link.close() for link in links))
 
     def _causes(self) -> str:
-        return ", ".join(f"{endpoint} ({cause})" for endpoint, cause in self.causes.items())
+        return ", ".join(f"{address} ({cause})" for address, cause in self.causes.copy().items())
+
+    # Does nothing while the previous task with this purpose runs.
+    def _start(self, purpose: str, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        if not self.closed and (purpose not in self._tasks or self._tasks[purpose].done()):
+            self._tasks[purpose] = asyncio.create_task(work())
 
     def _seek_soon(self) -> asyncio.Task[None]:
         if self._seeking is None or self._seeking.done():
@@ -297,29 +273,19 @@ class Links:
             self._outage_logged_at = now
             _log.warning("waiting for the cluster: %s", self.unreachable())
 
-    # Tries each endpoint once, starting after the last one. A lost region silences several
-    # endpoints, and their timeouts in turn could outlast a lease.
+    # Tries each endpoint once, starting after the last one.
     async def _round(self) -> bool:
         self._saw_not_ready = False
-        untried = len(self.endpoints)
-        running: set[asyncio.Task[bool]] = set()
-        try:
-            while untried or running:
-                if untried:
-                    untried -= 1
-                    running.add(asyncio.create_task(self._try_next()))
-                head_start = HEAD_START_SECONDS if untried and self._at_stake() else None
-                await timers.wait(running, head_start, asyncio.FIRST_COMPLETED)
-                if any(attempt.done() and attempt.result() for attempt in running):
-                    return True
-                running = {attempt for attempt in running if not attempt.done()}
-            return False
-        finally:
-            if losers := [attempt for attempt in running if attempt.cancel()]:
-                await asyncio.wait(losers)
+        await self._read_endpoints()
+        return await race(self._try_next, len(self.endpoints), self._at_stake() is not None)
+
+    def _next_endpoint(self) -> str:
+        address = self.endpoints[self._next]
+        self._next = (self._next + 1) % len(self.endpoints)
+        return address
 
     async def _try_next(self) -> bool:
-        address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
+        address = self._next_endpoint()
         try:
             link, followed = await self._open(address, self._connect_seconds())
         except Exception as error:  # After any failure, try the next endpoint.
@@ -349,30 +315,61 @@ class Links:
             self._rejections[address] = error
 
     # With a single endpoint, stay: the member serves the session, or closes the link.
-    def _going(self, link: Link, after: float) -> None:
-        if (
-            len(self.endpoints) > 1
-            and link is self._current
-            and not self.closed
-            and (self._moving is None or self._moving.done())
-        ):
-            self._moving = asyncio.create_task(self._move(link, after))
+    def _going(self, link: Link) -> None:
+        if self.has_alternative() and link is self._current:
+            self._start("move", self._move)
 
-    async def _move(self, link: Link, after: float) -> None:
-        stake = self._at_stake()
-        await timers.sleep(after if stake is None else min(after, stake / 8))
-        left = self._at
-        for _ in self.endpoints:
-            address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
-            if address != left and await self._replace(link, address):
+    # The next member may ask the session to move on, too.
+    async def _move(self) -> None:
+        while (link := self._current) and (after := link.away_after) is not None:
+            stake = self._at_stake()
+            await timers.sleep(after if stake is None else min(after, stake / 8))
+            if not self.has_alternative() or not await self._replace_member(link):
                 return
+
+    def _silent(self, link: Link) -> None:
+        self._start("escape", lambda: self._escape(link))
+
+    # The waiters keep the link, and their places, until another opens: all members may be paused.
+    async def _escape(self, link: Link) -> None:
+        _log.warning("the member at %s is silent: trying another connection", self._at)
+        tries = 0
+        while link is self._current and link.silence.is_silent():
+            if not await self._replace_member(link):
+                tries += 1
+                await timers.sleep(min(pause(tries, None), CONNECT_SECONDS_MAX))
+
+    # A single endpoint may be a balancer, or a name with several addresses.
+    async def _replace_member(self, link: Link) -> bool:
+        left = self._at if self.has_alternative() else None
+
+        async def attempt() -> bool:
+            address = self._next_endpoint()
+            return address != left and await self._replace(link, address)
+
+        return await race(attempt, len(self.endpoints), is_urgent=True)
+
+    async def _follow_endpoints(self) -> None:
+        while not self.closed:
+            await timers.sleep(FILE_POLL_SECONDS)
+            await self._read_endpoints()
+
+    async def _read_endpoints(self) -> None:
+        if self._endpoint_file is None:
+            return
+        endpoints = await self._endpoint_file.get(self._connect_seconds() / 4)
+        if endpoints != self.endpoints:
+            self.endpoints = endpoints
+            self._next = 0
+            self.causes.clear()
+            self._rejections.clear()
 
     # The old token must fall out of use before an operator revokes it.
     async def _follow_token(self, tokens: Refreshed[str]) -> None:
         failures = 0
         while not self.closed:
-            await timers.sleep(TOKEN_POLL_SECONDS * 2 ** min(failures, 4))
-            token = await tokens.get(TOKEN_POLL_SECONDS)
+            await timers.sleep(FILE_POLL_SECONDS * 2 ** min(failures, 4))
+            token = await tokens.get(FILE_POLL_SECONDS)
             link, address = self._current, self._at
             if not link or link.credentials.token == token or await self._replace(link, address):
                 failures = 0
@@ -401,7 +398,7 @@ class Links:
         credentials = await self._credentials.read(within / 2)
         try:
             link = await Link.open(
-                address, self._resolver, credentials, within, self._lost, self._going
+                address, self._resolver, credentials, within, self._lost, self._going, self._silent
             )
         except CredentialRejected:
             if await self._credentials.read(within / 2) == credentials:
@@ -422,16 +419,19 @@ class Links:
     def _use(self, link: Link, address: str, followed: bool) -> None:
         self._current, self._at = link, address
         self.holder = link.welcome.get("holder")
-        self.cluster_version = link.welcome.get("cluster_version", 0)
-        if self._following is None and (tokens := self._credentials.tokens):
-            self._following = asyncio.create_task(self._follow_token(tokens))
         if followed:
+            self.version.number = 0
             # Late responses from the previous cluster are not valid in this one.
             for left in self._left:
                 left.lose("the session has moved to another cluster")
+        self.version.learn(link.welcome)
+        self._start("version", lambda: self.version.follow(lambda: self._current))
+        if tokens := self._credentials.tokens:
+            self._start("token", lambda: self._follow_token(tokens))
+        if self._endpoint_file is not None:
+            self._start("endpoints", self._follow_endpoints)
         if link.away_after is not None:
-            # Defer this, because the current move must finish before the next one starts.
-            asyncio.get_running_loop().call_soon(self._going, link, link.away_after)
+            self._going(link)
 
     def _lost(self, link: Link) -> None:
         if link is self._current and not self.closed:

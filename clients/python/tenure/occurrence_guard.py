@@ -14,11 +14,11 @@ from .call import DEADLINE_SECONDS
 from .clock import MS
 from .grant import Grant, cooldown_fields, refusal_of, reported_loss
 from .job_guard import JobGuard
-from .links import SCHEDULES_SINCE
 from .occurrence import Occurrence
 from .outcome import TenureError, Unknown, explained
 from .report import attempt_fields, report
 from .results import Fields
+from .version import SCHEDULES_SINCE
 
 #: How long a caller waits for the report and the plain releases together, in seconds.
 END_SECONDS = DEADLINE_SECONDS + 1
@@ -117,7 +117,7 @@ class OccurrenceGuard(JobGuard):
     ) -> asyncio.Task[None]:
         ran_ms = (self._channel.clock.now() - self._grant.began) // MS
         is_timed_out = self._received is not None and self._received.why == "timed_out"
-        if is_timed_out and self._channel.links.cluster_version >= SCHEDULES_SINCE:
+        if is_timed_out and self._channel.links.version.number >= SCHEDULES_SINCE:
             outcome = "timed_out"
 
         async def send() -> None:

@@ -61,6 +61,8 @@ async def check_version(
     feature: str = "a job that runs once",
 ) -> None:
     """An old cluster must fail before the job runs, and not at the release after it."""
+    if channel.links.is_connected and channel.links.version.number >= needs:
+        return
     try:
         welcome, _ = await channel.call("hello", dict(HELLO, needs=needs), ends=ends).run()
     except BadCall as no:
@@ -69,7 +71,7 @@ async def check_version(
             "older: upgrade all members, then run `tenure members upgrade`"
         )
         raise Refused({"code": "version", "message": message}) from no
-    channel.links.cluster_version = welcome.get("cluster_version", 0)
+    channel.links.version.learn(welcome)
 
 
 async def check_limit(

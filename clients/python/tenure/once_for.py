@@ -21,7 +21,6 @@ from .channel import Channel
 from .claimer import Claimer
 from .grant import Grant, refusal_of
 from .guard import Guard
-from .links import SCHEDULES_SINCE
 from .occurrence import Occurrence
 from .occurrence_guard import OccurrenceGuard
 from .once import check_limit
@@ -29,6 +28,7 @@ from .outcome import Done, Refused, TenureError, Unavailable, Unknown, explained
 from .report import attempt_fields, report
 from .request import Request
 from .results import Fields, Lease
+from .version import SCHEDULES_SINCE
 
 #: The pause before the next acquire, after a cooldown that no release has started, in seconds.
 COOLDOWN_POLL_SECONDS = 0.5
@@ -78,7 +78,7 @@ async def _try_to_start(
         return guard
     except TenureError as error:
         is_timed_out = (refusal_of(error) or {}).get("code") == "still_held"
-        if is_timed_out and claimer.channel.links.cluster_version >= SCHEDULES_SINCE:
+        if is_timed_out and claimer.channel.links.version.number >= SCHEDULES_SINCE:
             end = {"outcome": "wait_timed_out", "ran_ms": 0}
             await report(marker._grant, attempt_fields(occurrence) | end)
         raise

@@ -77,6 +77,8 @@ class LeaseLost(TenureError):
 
     def __init__(self, name: str, lost: Lost, was_stalled: bool = False) -> None:
         advice = _ADVICE.get("stalled" if was_stalled else lost.why, "")
+        if lost.why == "unheard" and lost.reason:
+            advice = "No extend succeeded in time. "
         super().__init__(f"lease {name!r}: {lost}. {advice}Another client may hold the lease now")
         self.name, self.lost = name, lost
 
@@ -96,7 +98,7 @@ class Interrupted(LeaseLost):
 
 _ADVICE = {
     "stalled": "No extend was sent, because the process was paused or a call blocked the event "
-    "loop: move blocking calls to a thread, or raise the ttl. ",
+    "loop: move blocking calls to tenure.in_thread, or raise the ttl. ",
     "unheard": "No extend succeeded in time: check the connection to the cluster, and look for "
     "calls that block the event loop. ",
     "forked": "A forked child does not hold its parent's leases: take the lease in the child. ",

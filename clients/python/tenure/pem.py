@@ -5,8 +5,10 @@ OpenSSL reads PEM only in lines of at most 76 characters, and its errors do not 
 No error here quotes a file's text.
 """
 
+import base64
 import codecs
 import contextlib
+import json
 import logging
 import os
 import re
@@ -27,6 +29,11 @@ _TOKEN_LENGTH = 103
 _JWT = re.compile(r"\beyJ[\w-]*\.[\w-]+\.([\w-]+)", re.ASCII)
 #: The shortest signature of a JWT: 64 bytes in base64url.
 _SIGNATURE_LENGTH_MIN = 86
+#: A run of base64, plain or URL-safe.
+_ENCODED = re.compile(r"[A-Za-z0-9+/_-]{16,}")
+#: A PEM block without its first and last line. DER starts with a sequence, which encodes as M.
+_BARE_BLOCK = re.compile(r"M[A-I][A-Za-z0-9+/]{62,}={0,2}")
+_JSON_FIELD = re.compile(r'\{\s*\\?"\w+\\?"\s*:')
 
 _log = logging.getLogger("tenure")
 #: The secret files that a warning has named.
@@ -73,6 +80,44 @@ def _permissions(path: str) -> int:
 def has_token(text: str) -> bool:
     """Whether `text` contains a token or a JWT, and so must not be quoted."""
     return _TOKEN_START in text or bool(_JWT.search(text))
+
+
+def is_content(text: str) -> bool:
+    """Whether `text` is JSON, PEM, a token or their base64, and so must not be quoted."""
+    joined = _BREAKS.sub("", text)
+    if joined.startswith("{") or _has_secret(text) or _BARE_BLOCK.fullmatch(joined):
+        return True
+    # A prefix, such as a folder, shifts the groups of four letters.
+    runs = (run[shift:] for run in _ENCODED.findall(joined) for shift in range(4))
+    return any(_has_secret(_decode(run)) for run in runs)
+
+
+def require_path(path: str, setting: str) -> None:
+    """Raises ValueError for content in place of a path. The error of `open` would quote it."""
+    if is_content(path) and not os.path.exists(path):
+        raise ValueError(
+            f"{setting} must be a path, but looks like the content of a file: write that to a "
+            "file with mode 0600, or put a token in TENURE_CREDENTIAL"
+        )
+
+
+def _has_secret(text: str) -> bool:
+    return has_token(text) or "-----BEGIN" in text or bool(_JSON_FIELD.search(text))
+
+
+# Accepts any length. Without its zero bytes, the UTF-16 of PowerShell reads as ASCII.
+def _decode(letters: str) -> str:
+    data = base64.urlsafe_b64decode(letters + "A" * (-len(letters) % 4))
+    return data.replace(b"\0", b"").decode("latin-1")
+
+
+def jwt_expiry(token: str) -> float | None:
+    """The `exp` of a JWT in Unix seconds, if `token` has one. The signature is not checked."""
+    try:
+        payload = base64.urlsafe_b64decode(token.split(".")[1] + "==")
+        return float(json.loads(payload)["exp"])
+    except (LookupError, ValueError, TypeError, OverflowError):
+        return None
 
 
 def is_cut_off(token: str, previous: str) -> bool:

@@ -22,15 +22,20 @@ class Request:
     period: Period | None = None
     #: True for a candidate of an election. It is only for display.
     standby: bool | None = None
+    #: Whether the guard belongs to the calling task or thread until a block takes it over.
+    owned: bool = True
     #: Drawn for each call. `key.py` describes when a claim uses another.
     instance: int = field(default_factory=random_instance)
 
     @staticmethod
-    def of(namespace: str, name: str, ttl: Duration, value: str | None) -> "Request":
+    def of(
+        namespace: str, name: str, ttl: Duration, value: str | None, owned: bool = True
+    ) -> "Request":
         """From the arguments of a call. `by` adds the holder, which may need a connection."""
         if isinstance(name, list | set):
             raise TypeError(f"name is {name!r}: give one string, or use hold_all or claim_all")
-        return Request(nfc(namespace), nfc(name), "", round(seconds("ttl", ttl) * 1_000), value)
+        ttl_ms = round(seconds("ttl", ttl) * 1_000)
+        return Request(nfc(namespace), nfc(name), "", ttl_ms, value, owned=owned)
 
     def by(self, holder: str) -> "Request":
         """The same request with this holder name."""

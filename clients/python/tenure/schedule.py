@@ -22,12 +22,15 @@ from .clock import MS
 from .guard import Guard
 from .jobs import Jobs
 from .leadership import is_permanent, retry
-from .links import SCHEDULES_SINCE
 from .occurrence import Occurrence
 from .once import check_version
-from .outcome import Done, LeaseLost, TenureError, Unavailable
+from .outcome import Done, Interrupted, LeaseLost, TenureError, Unavailable
 from .request import Request
 from .results import Fields
+from .version import SCHEDULES_SINCE
+
+#: Thousands of schedules that each read the clock every second would keep a small machine busy.
+SLEEP_STEP_SECONDS = 10.0
 
 _log = logging.getLogger("tenure")
 
@@ -57,6 +60,7 @@ class Schedule:
         ttl = request.ttl_ms / 1_000
         self._session = session
         self._channel = session._channel
+        self._turns = session._state.turns
         self._new_request = new_request
         self._name = request.name
         self._holder = holder
@@ -77,6 +81,7 @@ class Schedule:
 
     async def run(self, work: Callable[[Guard], Awaitable[object]]) -> None:
         """The loop of the asyncio API."""
+        await self._turns.pace()
         caller = CancelScope()
 
         async def call(guard: Guard) -> None:
@@ -85,7 +90,11 @@ class Schedule:
                 await started
             else:
                 # Its work is done. After an error, every other replica would repeat it.
-                _log.warning("the job %r blocks the event loop: use `async def`", self._name)
+                _log.warning(
+                    "the job %r blocks the event loop, which extends its lease: "
+                    "pass tenure.in_thread(function), or use `async def`",
+                    self._name,
+                )
 
         async def run_next() -> bool:
             if (guard := await self.next_guard()) is None:
@@ -109,23 +118,34 @@ class Schedule:
         channel = self._channel
         with contextlib.suppress(Unavailable), self._session._taking(is_job=True):
             channel.check_usable()  # A forked child of the work must not continue the schedule.
-            while response := await retry(channel, self._ask):
-                for warning in response.get("warnings", ()):
-                    _log.warning("%s", warning)
-                self._body["after_ms"] = response["after_ms"]
-                if not response.get("due"):
-                    with channel.waiting():
-                        await channel.sleep_until(channel.after(response["wait_ms"] / 1_000))
-                elif guard := await self._take(response):
-                    return guard
+            while (step := await retry(channel, self._poll)) is not None:
+                if isinstance(step, Guard):
+                    return step
+                with channel.waiting():
+                    await channel.sleep_until(channel.after(step), SLEEP_STEP_SECONDS)
         return None
 
     def log_failure(self, guard: Guard, error: BaseException) -> None:
         """Reports the error of a run, which has no caller to raise it to."""
-        if isinstance(error, LeaseLost) and error.lost.token == guard.token:
+        if not isinstance(error, LeaseLost) or error.lost.token != guard.token:
+            message = "the job %r failed for %s: %r"
+            _log.error(message, self._name, guard.occurrence, error, exc_info=error)
+        elif isinstance(error, Interrupted):
             _log.warning("occurrence %s: %s", guard.occurrence, error)
         else:
-            _log.error("the job %r failed for %s", self._name, guard.occurrence, exc_info=error)
+            guard._grant.warn(error)
+
+    # Returns the guard of a due occurrence, or the seconds until the next poll.
+    async def _poll(self) -> Guard | float:
+        async with self._turns.take() as limit_turn:
+            response = await self._ask()
+            for warning in response.get("warnings", ()):
+                _log.warning("%s", warning)
+            self._body["after_ms"] = response["after_ms"]
+            if not response.get("due"):
+                return float(response["wait_ms"] / 1_000)
+            limit_turn()
+            return await self._take(response) or 0.0
 
     async def _ask(self) -> Fields:
         with self._channel.waiting():

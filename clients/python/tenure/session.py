@@ -13,7 +13,13 @@ from .guard import Guard, Guards
 from .jobs import Jobs
 from .mistakes import check_variable_names
 from .schedule import Schedule
-from .settings import Endpoints, credentials_for, endpoints_of, reject_unused_certificates
+from .settings import (
+    Endpoints,
+    credentials_for,
+    endpoints_of,
+    following_file,
+    reject_unused_certificates,
+)
 from .takes import TTL_SECONDS as TTL_SECONDS
 from .taking import taking
 
@@ -76,6 +82,8 @@ def _new_session(
     if not (endpoints and connects_first):
         reject_unused_certificates(found, tls)
     tls, token = credentials_for(found, tls, token, file)
+    if not endpoints:
+        found = following_file(found, token, file)
     in_file = file.default_namespace() if namespace is None and file else None
     session = Session(
         found, tls=tls, token=token, namespace=namespace, holder=holder, file_namespace=in_file
@@ -109,6 +117,7 @@ class Session(Jobs):
         timeout: Duration | None = None,
         slots: int | None = None,
         reuse: bool = False,
+        owned: bool = True,
     ) -> Guard:
         """Claims the lease, or waits for it in a first-in, first-out queue. The position in the
         queue survives a reconnect. Refused as `still_held` after `timeout` seconds, if given.
@@ -117,10 +126,14 @@ class Session(Jobs):
 
         Other tasks of this session queue like any client. A caller that already runs under the
         lease gets NestedHold or, with `reuse`, the same guard, which only the outer block releases.
+        Use `reuse` only inside a `with` block of the lease.
+
+        Without a block, the calling task or thread counts as running under the lease. Pass
+        `owned=False` if it serves other requests before the release, as a thread of a pool does.
 
         If the cluster is unreachable, the call fails up to 2 s after its `timeout`.
         """
-        request = self._request(namespace, name, ttl, value)
+        request = self._request(namespace, name, ttl, value, owned)
         if slots is not None:
             request = replace(request, slots=pool_size(slots))
         return await self._take_waiting(
@@ -137,10 +150,11 @@ class Session(Jobs):
         value: str | None = None,
         namespace: str | None = None,
         within: Duration = DEADLINE_SECONDS,
+        owned: bool = True,
     ) -> Guard:
         """Takes the lease if it is free, and keeps it. Refused as `held` otherwise. `within` limits
         the time for the response."""
-        request = self._request(namespace, name, ttl, value)
+        request = self._request(namespace, name, ttl, value, owned)
         return await self._take_now(
             holder, within, lambda who, ends: self._claimer.claim(request.by(who), ends)
         )
@@ -155,10 +169,13 @@ class Session(Jobs):
         value: str | None = None,
         namespace: str | None = None,
         timeout: Duration | None = None,
+        owned: bool = True,
     ) -> Guards:
         """Waits until it holds all of up to 16 leases. Callers cannot deadlock, whatever the order
         of their names. After `timeout`, it is refused as `still_held`, and holds none."""
-        requests = [self._request(namespace, name, ttl, value) for name in sorted_names(names)]
+        requests = [
+            self._request(namespace, name, ttl, value, owned) for name in sorted_names(names)
+        ]
         return await self._take_waiting(
             holder,
             timeout,
@@ -175,10 +192,13 @@ class Session(Jobs):
         value: str | None = None,
         namespace: str | None = None,
         within: Duration = DEADLINE_SECONDS,
+        owned: bool = True,
     ) -> Guards:
         """Takes all of up to 16 leases if they are free, or none. In a refusal, `problem["name"]`
         is the first lease that prevents the claim."""
-        requests = [self._request(namespace, name, ttl, value) for name in sorted_names(names)]
+        requests = [
+            self._request(namespace, name, ttl, value, owned) for name in sorted_names(names)
+        ]
         return await self._take_now(
             holder,
             within,
@@ -206,6 +226,7 @@ class Session(Jobs):
         """Runs `work(guard)` at each time of the expression `cron` in `zone`, in one of the
         processes that make this call. The guard has `occurrence` and `scheduled_at`. After
         downtime, the latest missed occurrence runs if it is within `catch_up` (default: an hour).
+        For blocking work, pass `tenure.in_thread(function)`.
 
         Each run is as with `once_for` and `guard.run`, but `stop_margin` is a fifth of the ttl by
         default. The call logs a failed run or an outage, and continues. It raises the errors that

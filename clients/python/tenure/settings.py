@@ -1,13 +1,17 @@
 """The arguments of `connect` and `open`, completed from the environment."""
 
 import contextlib
+import functools
+import logging
 import os
+import time
 from collections.abc import Sequence
 from ssl import SSLContext
 
 from . import access, pem, tls
 from .access import AccessFile
-from .links import PORT_DEFAULT, endpoint
+from .endpoints import PORT_DEFAULT, FileEndpoints, endpoint
+from .mistakes import warn_once
 
 VARIABLE = "TENURE_ENDPOINTS"
 
@@ -15,6 +19,8 @@ VARIABLE = "TENURE_ENDPOINTS"
 Endpoints = str | Sequence[str]
 
 _FORM = 'write connect("a:7400", "b:7400"), connect(["a:7400", "b:7400"]) or connect()'
+
+_log = logging.getLogger("tenure")
 
 
 def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> list[str]:
@@ -33,6 +39,11 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
             raise TypeError(f"an endpoint must be a string, not {text!r}: {_FORM}")
         if pem.has_token(text):
             raise ValueError(f"an endpoint contains a token: put the token in {tls.CREDENTIAL}")
+        if pem.is_content(text):
+            raise ValueError(
+                "an endpoint looks like the content of a file: write HOST:PORT, or put the path "
+                f"of an access file in {access.VARIABLE}"
+            )
         found += map(endpoint, text.split(","))
     if not found:
         raise ValueError(f"the list needs at least one endpoint: {_FORM}")
@@ -51,7 +62,7 @@ def _endpoints_in(file: AccessFile) -> list[str]:
 def reject_unused_certificates(endpoints: list[str], context: SSLContext | None) -> None:
     """Raises ValueError if certificates are set, but no endpoint uses TLS."""
     is_set = context is not None or any(map(os.environ.get, (tls.CA, tls.CERT, tls.KEY)))
-    if is_set and not any(one.startswith("https://") for one in endpoints):
+    if is_set and not any(map(_has_tls, endpoints)):
         raise ValueError(
             f"certificates are set, but no endpoint uses TLS: write https://{endpoints[0]}, "
             f"or unset them (tls=, {tls.CA}, {tls.CERT} and {tls.KEY})"
@@ -62,13 +73,58 @@ def credentials_for(
     endpoints: list[str], context: SSLContext | None, token: str | None, file: AccessFile | None
 ) -> tuple[SSLContext | None, str | None]:
     """The TLS context and the bearer token."""
-    if context is None and any(one.startswith("https://") for one in endpoints):
+    if context is None and any(map(_has_tls, endpoints)):
         context = tls.default_context(file)
     token = tls.token(token)
     if token is None and file and not tls.has_certificate(context):
         token = tls.access_token(file)
+    _reject_exposed_token(endpoints, token)
+    if token and not isinstance(token, tls.FileToken):
+        _warn_of_expiry(token)
+    return context, token
+
+
+def following_file(endpoints: list[str], token: str | None, file: AccessFile | None) -> list[str]:
+    """Makes the endpoints from the environment follow the access file, if they come from there."""
+    if file is None or os.environ.get(VARIABLE):
+        return endpoints
+
+    def read_again() -> list[str]:
+        found = _endpoints_in(file.read_again())
+        _reject_exposed_token(found, token)
+        # New endpoints must neither drop TLS, nor use it without the cluster's CA.
+        if not set(map(_has_tls, found)) <= set(map(_has_tls, endpoints)):
+            raise ValueError(f"{file.path!r} changes the use of TLS: restart the program for that")
+        return found
+
+    def read_or_warn() -> list[str]:
+        try:
+            return read_again()
+        except ValueError as error:
+            warn_once(f"keeping the previous endpoints, because {error}")
+            raise
+
+    return FileEndpoints(endpoints, read_or_warn)
+
+
+def _has_tls(address: str) -> bool:
+    return address.startswith("https://")
+
+
+def _reject_exposed_token(endpoints: list[str], token: str | None) -> None:
     if token and (open_to_all := [one for one in endpoints if not tls.is_guarded(one)]):
         raise ValueError(
             f"sending a token to another machine requires TLS: write https://{open_to_all[0]}"
         )
-    return context, token
+
+
+@functools.lru_cache(maxsize=16)
+def _warn_of_expiry(token: str) -> None:
+    if (expiry := pem.jwt_expiry(token)) is not None:
+        left = expiry - time.time()
+        _log.warning(
+            "the credential is a JWT that %s, and the client cannot replace it, so its leases end "
+            "with it: put the JWT in a file that is renewed, and set %s to that path",
+            f"expires in {left:.0f} s" if left > 0 else f"expired {-left:.0f} s ago",
+            tls.TOKEN_FILE,
+        )

@@ -44,7 +44,7 @@ async def claim_all(claimer: Claimer, requests: list[Request], ends: int) -> Gua
     tokens = [belief.token - index for index, belief in enumerate(beliefs)]
     is_mixed = keys[0].loose > 0 and len(set(tokens)) > 1
     if not is_mixed and all(belief.is_held(clock.now()) for belief in beliefs):
-        return Guards([claimer.adopt(key, belief) for key, belief in pairs])
+        return Guards([claimer.adopt(key, belief, first.owned) for key, belief in pairs])
     for key, belief in pairs:
         claimer.keys.leave(key, key.body(belief.token))
     if is_mixed:

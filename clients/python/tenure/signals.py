@@ -13,6 +13,11 @@ def is_handler(frame: FrameType) -> bool:
     return frame.f_back is not None and any(one is frame.f_back for one in arguments)
 
 
+def is_in_handler() -> bool:
+    """Whether a signal handler has called the current code."""
+    return any(is_handler(frame) for frame, _ in traceback.walk_stack(inspect.currentframe()))
+
+
 def chain(error: BaseException | None, until: BaseException | None = None) -> list[BaseException]:
     """An exception, and those that were being handled when it was raised, newest first."""
     found: dict[int, BaseException] = {}

@@ -1,4 +1,12 @@
-"""A session's state in one process and for one cluster, and how that state is closed."""
+"""A session's state in one process and for one cluster, and how that state is closed.
+
+A close has three steps. The first two share one deadline.
+
+1. It cancels the jobs, the terms and the calls of `guard.run`, and extends their leases meanwhile.
+2. It ends the belief of the `async with` blocks of other tasks, which it cannot cancel. Such a
+   block releases its lease at its end.
+3. It releases the leases that no work uses. The others are left to expire.
+"""
 
 import asyncio
 import contextlib
@@ -12,16 +20,18 @@ from .cancel import CancelScope
 from .channel import Channel
 from .claimer import Claimer
 from .clock import SECOND, Clock
+from .grant import Grant
 from .job_guard import JobGuard
 from .leadership import CLOSE_SECONDS, Leadership, stop_all
 from .links import Links
 from .outcome import OtherCluster
 from .sweep import sweep
 from .terminate import Termination
+from .turns import Turns
 
 #: The shortest time that a closing session gives its releases, in seconds.
 DRAIN_SECONDS_MIN = 0.25
-#: How often a closing session looks whether its jobs have ended, in seconds.
+#: How often a closing session looks whether its work has ended, in seconds.
 JOB_POLL_SECONDS = 0.02
 
 
@@ -40,6 +50,7 @@ class State:
         self.termination: Termination | None = None
         #: Those of `takes` that would start a job.
         self.job_takes: set[CancelScope] = set()
+        self.turns = Turns()
         #: Until when a close waits for the jobs, in holder time. None before a close.
         self.jobs_deadline: int | None = None
         #: The jobs that hold a lease.
@@ -71,11 +82,15 @@ class State:
         return self.jobs_deadline
 
     async def close(self) -> None:
-        """Stops the jobs and the calls of `lead`, releases the leases, and disconnects."""
+        """Stops the work, releases the leases, and disconnects."""
         try:
             deadline = self.stop_jobs()
+            self._stop_runs()
             await stop_all(tuple(self.leaderships))
-            while self.running_jobs(blocks.caller()) and self.channel.until(deadline):
+            while self._stop_runs() and self.channel.until(deadline):
+                await timers.sleep(JOB_POLL_SECONDS)
+            abandoned = self._abandon_used_grants()
+            while any(map(_is_used, abandoned)) and self.channel.until(deadline):
                 await timers.sleep(JOB_POLL_SECONDS)
         finally:
             try:
@@ -96,24 +111,46 @@ class State:
             with contextlib.suppress(RuntimeError):  # The loop is closed.
                 channel.loop.call_soon_threadsafe(begin)
 
+    # Returns whether a job or a call of `guard.run` still runs.
+    def _stop_runs(self) -> bool:
+        jobs = self.running_jobs(blocks.caller())
+        if not jobs and not any(lead.term for lead in tuple(self.leaderships)):
+            self._stop_takes()  # Until now, the cleanup of a job or a term may have needed a lock.
+        runs = [cancel for guard in self.claimer.guards() for cancel in tuple(guard._grant.runs)]
+        for cancel in runs:
+            cancel()
+        return bool(jobs or runs)
+
+    def _stop_takes(self) -> None:
+        self.channel.is_closing = True
+        for scope in self.takes:
+            scope.cancel()
+
+    def _abandon_used_grants(self) -> list[Grant]:
+        # Cancel the waiters first. Otherwise they would get the leases that are released next.
+        self._stop_takes()
+        for lead in tuple(self.leaderships):
+            lead.abandon()
+        used = [grant for job in self.running_jobs(blocks.caller()) for grant in job._grants]
+        used += [guard._grant for guard in self.claimer.guards() if _is_used(guard._grant)]
+        for grant in used:
+            grant.abandon()
+        return used
+
     # The shortest ttl of the grants that may exist, in seconds.
     def _ttl_at_stake(self) -> float | None:
         return min((guard.ttl for guard in self.claimer.guards()), default=None)
 
 
+# Whether work runs under the grant. The block of the closing task does not count.
+def _is_used(grant: Grant) -> bool:
+    others = (task for task in grant.tasks if task is not asyncio.current_task())
+    return bool(grant.runs) or any(not task.done() for task in others)
+
+
 async def _close(state: State) -> None:
     channel = state.channel
-    channel.is_closing = True
-    # Cancel the waiters first. Otherwise they would get the leases that are released next.
-    for scope in state.takes:
-        scope.cancel()
-    for lead in tuple(state.leaderships):
-        lead.abandon()
-    # A release would admit the next run while this one continues.
-    for job in state.running_jobs(blocks.caller()):
-        for grant in job._grants:
-            if grant.lost() is None:
-                grant.end(Lost(grant.belief.token, "closed"))
+    state._abandon_used_grants()
     for guard in state.claimer.guards():
         guard._grant.report(Lost(guard.token, "released", "its session was closed"))
         guard._note_loss_seen()

@@ -24,6 +24,7 @@ class Takes(Lifecycle):
         take: Callable[[str, int], Awaitable[Result]],
     ) -> Result:
         """Calls `take` with the holder name and the deadline."""
+        await self._state.turns.pace()
         ends = self._channel.after(seconds("within", within))
         with self._taking():
             return await take(await self._holder(holder, ends), ends)
@@ -35,6 +36,7 @@ class Takes(Lifecycle):
         take: Callable[[str, int | None], Awaitable[Result]],
     ) -> Result:
         """Calls `take` with the holder name and the end of the wait."""
+        await self._state.turns.pace()
         timeout_at = self._timeout_at(timeout)
         with self._taking(), self._channel.waiting():
             return await take(await self._holder(holder, with_slack(timeout_at)), timeout_at)
@@ -47,9 +49,9 @@ class Takes(Lifecycle):
         return await self._channel.default_holder(ends) if name is None else name
 
     def _request(
-        self, namespace: str | None, name: str, ttl: Duration, value: str | None
+        self, namespace: str | None, name: str, ttl: Duration, value: str | None, owned: bool = True
     ) -> Request:
-        return Request.of(self._namespace(namespace), name, ttl, value)
+        return Request.of(self._namespace(namespace), name, ttl, value, owned)
 
 
 def with_slack(timeout_at: int | None) -> int | None:

@@ -18,6 +18,8 @@ from typing import Any
 STEP_SECONDS = 1.0
 #: The most callbacks that share a timer. Thousands at one instant would delay the extends.
 SHARED_MAX = 64
+#: The number of timers in a row that make up one `call_in_ticks`.
+TICKS = 20
 
 Batch = dict[Callable[[], object], Context]
 
@@ -42,6 +44,21 @@ def call_later(
 
     threading.Thread(target=run, name="tenure-timer", daemon=True).start()
     return cancelled.set
+
+
+def call_in_ticks(seconds: float, callback: Callable[[], object]) -> Callable[[], None]:
+    """Like `call_later`, for a timeout that must not blame a member for our own delay. A pause of
+    this process or of its loop uses up only one tick, and the loop reads its sockets in each."""
+
+    def tick(left: int) -> None:
+        nonlocal cancel
+        if left:
+            cancel = call_later(seconds / TICKS, tick, left - 1)
+        else:
+            callback()
+
+    cancel = call_later(seconds / TICKS, tick, TICKS - 1)
+    return lambda: cancel()
 
 
 class SharedTimer:
@@ -72,7 +89,18 @@ class SharedTimer:
 
 def timeout(seconds: float | None) -> contextlib.AbstractAsyncContextManager[object]:
     """Like `asyncio.timeout`."""
-    return asyncio.timeout(seconds) if seconds is None or _is_real() else _timeout(seconds)
+    return asyncio.timeout(seconds) if seconds is None or _is_real() else timeout_in_ticks(seconds)
+
+
+@contextlib.asynccontextmanager
+async def timeout_in_ticks(seconds: float) -> AsyncIterator[None]:
+    """A timeout that counts as `call_in_ticks` does."""
+    async with asyncio.timeout(None) as limit:
+        cancel = call_in_ticks(seconds, lambda: limit.reschedule(float("-inf")))
+        try:
+            yield
+        finally:
+            cancel()
 
 
 async def wait(
@@ -100,13 +128,3 @@ def wake(waiter: asyncio.Future[None], *_: object) -> None:
 
 def _is_real() -> bool:
     return type(time.monotonic) is BuiltinFunctionType
-
-
-@contextlib.asynccontextmanager
-async def _timeout(seconds: float) -> AsyncIterator[None]:
-    async with asyncio.timeout(None) as limit:
-        cancel = call_later(seconds, limit.reschedule, float("-inf"))
-        try:
-            yield
-        finally:
-            cancel()

@@ -55,15 +55,9 @@ def _context(ca: str | AccessFile | None, cert: str | None, key: str | None) -> 
         raise ValueError(
             f"a certificate goes with its key: give both cert and key, or {CERT} and {KEY}, or neither"
         )
-    for setting, path in {"the CA": ca, "the certificate": cert, "the key": key}.items():
-        _require_path(str(path), setting)
+    for setting, path in {f"ca or {CA}": ca, f"cert or {CERT}": cert, f"key or {KEY}": key}.items():
+        pem.require_path(str(path), setting)
     return _load((ca, cert, key))
-
-
-# The error about a missing file would quote the token.
-def _require_path(path: str, setting: str) -> None:
-    if pem.has_token(path) and not os.path.exists(path):
-        raise ValueError(f"{setting} must be the path of a file: put a token in {CREDENTIAL}")
 
 
 class _FileContext(ResumingContext):
@@ -169,7 +163,7 @@ def token(given: str | None = None) -> str | None:
     if text is None and os.environ.get(CREDENTIAL):
         text, where = os.environ[CREDENTIAL], f"the token in {CREDENTIAL}"
     if text is None and (path := os.environ.get(TOKEN_FILE)):
-        _require_path(path, TOKEN_FILE)
+        pem.require_path(path, TOKEN_FILE)
         found = FileToken(_read_token(path))
         found.path = os.path.abspath(path)
         return found

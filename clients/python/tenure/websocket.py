@@ -21,6 +21,8 @@ class Socket(ClientConnection, asyncio.BufferedProtocol):
         super().__init__(*args, **kwargs)
         # Without a buffer, asyncio maps and unmaps 256 KiB of memory for each read.
         self._read_buffer = memoryview(bytearray(READ_BYTES_MAX))
+        #: How often data has arrived.
+        self.reads = 0
         #: The fragments of an incomplete message.
         self._partial = bytearray()
         #: The messages that arrived before `deliver_to`.
@@ -41,6 +43,16 @@ class Socket(ClientConnection, asyncio.BufferedProtocol):
         elif not self.transport.is_closing():
             self.protocol.send_text(text.encode())
             self.send_data()
+
+    def post_ping(self) -> None:
+        """Sends a ping, or buffers it. Only `reads` shows the pong."""
+        if self.protocol.state is State.OPEN and not self.transport.is_closing():
+            self.protocol.send_ping(b"")
+            self.send_data()
+
+    def data_received(self, data: bytes) -> None:
+        self.reads += 1
+        super().data_received(data)
 
     def get_buffer(self, _size: int) -> memoryview:
         return self._read_buffer

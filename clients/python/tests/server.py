@@ -6,6 +6,7 @@ import functools
 import itertools
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -93,6 +94,13 @@ def run_program(*arguments: str | pathlib.Path, **variables: str) -> tuple[int, 
     return ran.returncode, ran.stdout
 
 
+def without_loss(output: str) -> str:
+    """Removes the one warning about a lost lease, which the session's thread writes at any time."""
+    rest, count = re.subn(r"lease '\w+': token \d+ is (lost|ending): .*\n", "", output)
+    assert count == 1, output
+    return rest
+
+
 class FreshServerTest(unittest.IsolatedAsyncioTestCase):
     """Tests that each get a new server."""
 
@@ -133,6 +141,8 @@ class SessionTest(ServerTest, unittest.IsolatedAsyncioTestCase):
 
     async def grants_directly(self) -> None:
         """Waits for the end of the new leader's grace, in which no acquire is direct."""
+        # A session that has connected before the member serves learns the version a second later.
+        await until(lambda: self.session._channel.links.version.number)
         async with asyncio.timeout(30):
             for number in itertools.count():
                 pool = {"namespace": "default", "name": f"{self.name}/probe/{number}", "slots": 1}

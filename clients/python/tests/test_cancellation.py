@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable
 from unittest import mock
 
-from server import ServerTest, SessionTest, run_program
+from server import ServerTest, SessionTest, run_program, without_loss
 
 import tenure
 from tenure.testing import FakeGuard
@@ -196,8 +196,8 @@ class Signals(ServerTest):
         for handler, code in (("none", 143), ("stop", 0), ("exit", 0)):
             with self.subTest(handler):
                 arguments = ("-c", REVOKED_AND_KILLED, self.name, handler)
-                ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.address)
-                self.assertEqual(ran, (code, "cleaned up\n"))
+                status, output = run_program(*arguments, TENURE_ENDPOINTS=self.server.address)
+                self.assertEqual((status, without_loss(output)), (code, "cleaned up\n"))
 
     def test_cancellation_does_not_flood_a_call_of_c_with_signals(self) -> None:
         code, count = run_program("-c", LOST_IN_C, self.name, TENURE_ENDPOINTS=self.server.address)

@@ -6,7 +6,7 @@ import unittest
 from unittest import mock
 
 from member import Member, ReceivedCall
-from server import SessionTest
+from server import SessionTest, until
 from test_session import session_with
 
 import tenure
@@ -33,6 +33,19 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await acquire.grant()
                 await hold
                 self.assertIs(acquire.body.get("direct"), expected)
+
+    async def test_session_that_connects_too_early_learns_the_version(self) -> None:
+        async with session_with(member := member_of(0)) as session:
+            links = session._channel.links
+            member.welcome["cluster_version"] = 11
+            await until(lambda: links.version.number == 11)
+            member.welcome["cluster_version"] = 0  # The member restarts.
+            (await links.get()).lose("the test has cut it")
+            hold = asyncio.create_task(session.hold("a"))
+            acquire = await member.asked("acquire")
+            await acquire.grant()
+            await hold
+            self.assertIs(acquire.body.get("direct"), True)
 
     async def test_confirmed_slot_needs_only_a_stale_read(self) -> None:
         async with session_with(member := member_of(11)) as session:

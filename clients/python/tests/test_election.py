@@ -44,6 +44,25 @@ class Elections(SessionTest):
     async def ends(self) -> list[str]:
         return [entry.end.why for entry in await self.other.history(self.name)]
 
+    async def test_restart_follows_the_works_cancelled_error_but_not_the_callers(self) -> None:
+        errors = [asyncio.CancelledError(), KeyError()]
+        work = Work()
+        work.finish.set()
+
+        async def fail_twice(guard: tenure.Guard) -> None:
+            if errors:
+                raise errors.pop()
+            await work(guard)
+
+        election = self.session.election(self.name, ttl=TTL)
+        with self.assertLogs("tenure") as logs:
+            lead = asyncio.create_task(election.lead(fail_twice, restart_after=0.01))
+            await work.term()
+            lead.cancel()
+            await until(lead.cancelled)
+        self.assertEqual(len(logs.output), 2)
+        self.assertEqual(await self.ends(), ["released"] * 3)
+
     async def test_observer_sees_leaders_and_values(self) -> None:
         first = self.session.election(self.name, holder="a", value="1")
         second = self.session.election(self.name, holder="b")

@@ -3,7 +3,7 @@
 import contextlib
 import unittest
 
-from server import HERE, Server, run_program
+from server import HERE, Server, run_program, without_loss
 
 import tenure
 
@@ -20,10 +20,11 @@ class Gevent(unittest.TestCase):
         session = self.enterContext(tenure.sync.connect(endpoint, tls=tenure.tls.context(*files)))
         for order in ("early", "late"):
             with self.subTest(order):
-                ran = run_program(
+                code, output = run_program(
                     HERE / "greenlets.py", order, TENURE_ENDPOINTS=endpoint, **variables
                 )
                 self.assertEqual(
-                    ran, (143, "turns 5\nloop None\nrun LeaseLost True\ncleanup True\n")
+                    (code, without_loss(output)),
+                    (143, "turns 5\nloop None\nrun LeaseLost True\ncleanup True\n"),
                 )
                 self.assertEqual(session.count(namespace=order), 0)

@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 from rig import PROXIES
-from server import HERE, Server, ServerTest
+from server import HERE, Server, ServerTest, without_loss
 
 PROGRAM = """
 import sys, tenure
@@ -74,4 +74,4 @@ class Portability(unittest.TestCase):
             TENURE_CERT=server.path("operator/admin.crt"),
             TENURE_KEY=str(damaged),
         )
-        self.assertEqual(said, "False h\n")
+        self.assertEqual(without_loss(said), "False h\n")

@@ -8,7 +8,8 @@ from tenure.arguments import seconds
 from tenure.belief import Belief, Lost
 from tenure.call import Call
 from tenure.clock import MS, SECOND, Clock
-from tenure.links import Links, endpoint, pause
+from tenure.endpoints import endpoint
+from tenure.links import Links, pause
 from tenure.outcome import Verdict, judge
 from tenure.session import connect
 

@@ -11,6 +11,7 @@ import pytest
 from server import FreshServerTest, run_program, until
 
 import tenure
+from tenure.turns import TURNS
 
 PROGRAM = """
 import asyncio, os, signal, sys, time, tenure
@@ -105,13 +106,21 @@ class Schedules(FreshServerTest):
         self.assertEqual(run.scheduled_at, self.due)
         self.assertEqual(self.job()["schedule"]["zone"], "UTC")
 
+    async def test_waiting_schedules_give_up_their_turns(self) -> None:
+        await self.seed()
+        for _ in range(TURNS + 2):
+            self.start(self.hang, ttl=300)
+        await until(lambda: self.runs)
+        marker = self.runs[0]._grants[1].key.name
+        await asyncio.to_thread(self.server.wait_for_queue, marker, TURNS + 1)
+
     async def test_plain_function_is_not_repeated(self) -> None:
         await self.seed()
         with self.assertLogs("tenure") as logs:
             self.start(self.runs.append)  # type: ignore[arg-type]
             await until(lambda: self.states() not in ([], ["running"]))
         self.assertEqual(self.states(), ["succeeded"])
-        self.assertIn("async def", logs.output[0])
+        self.assertIn("tenure.in_thread(function), or use `async def`", logs.output[0])
 
     async def test_next_caller_repeats_a_hung_run(self) -> None:
         await self.seed()

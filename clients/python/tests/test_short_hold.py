@@ -20,7 +20,8 @@ class Cost(SessionTest):
         loop = asyncio.get_running_loop()
         # No timer fires, however slow the machine is.
         with mock.patch.object(loop, "call_at") as call_at:
-            await (await self.session.claim(self.name, ttl=300)).release()
+            # The first hold starts the timers that later ones share.
+            await (await self.session.hold(self.name, ttl=300)).release()
             call_at.reset_mock()
             with mock.patch.object(loop, "create_task", wraps=loop.create_task) as create_task:
                 async with self.session.hold(self.name, ttl=30):

@@ -65,16 +65,26 @@ class Election:
         while True:
             yield self._call(leaders.__anext__)
 
-    def lead(self, work: Callable[[Guard], Result], *, stop_margin: Duration = 0) -> Result | None:
+    def lead(
+        self,
+        work: Callable[[Guard], Result],
+        *,
+        stop_margin: Duration = 0,
+        restart_after: Duration | None = None,
+    ) -> Result | None:
         """Campaigns, and calls `work(guard)` in this thread in each term. After a loss or a revoke,
         it raises Cancelled inside the work, as `guard.run` does, and then campaigns again.
 
         Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and returns its result or raises its exception."""
+        down, and returns its result or raises its exception. With `restart_after`, it logs that
+        exception instead, pauses that long, and campaigns again."""
         reject_event_loop()
         check_function("lead", work)
         runner = self._runner()
-        with self._inner._leading(stop_margin) as leadership, runner.leading(leadership):
+        with (
+            self._inner._leading(stop_margin, restart_after) as leadership,
+            runner.leading(leadership),
+        ):
             while not leadership.is_stopped:
                 try:
                     if done := self._serve_term(runner, leadership, work):
@@ -125,9 +135,10 @@ class Election:
                 if not term.guard._error() and not shutdown.is_stopping():
                     interruption.call(lambda: results.append(check_result(work(held))))
         except (Exception, asyncio.CancelledError) as error:
-            if term.is_valid():
+            if not term.is_valid():
+                log_cancelled(held.name, error)
+            elif not leadership.restarts_after(held.name, error):
                 raise
-            log_cancelled(held.name, error)
             if replaced := signals.exit_in(error, interruption.outer_error):
                 raise replaced from None
         return results if term.is_valid() else []

@@ -11,8 +11,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar
 
-from .. import blocks, native
-from ..belief import Lost
+from .. import blocks, native, signals
 from ..blocks import Block
 from ..call import DEADLINE_SECONDS
 from ..fork import process
@@ -27,6 +26,9 @@ Result = TypeVar("Result")
 
 #: A waiting thread wakes up this often, because only then can it receive an interruption.
 WAKE_SECONDS = 0.1
+#: Above this number of waiting threads, the interval grows with the square of their number. Threads
+#: that wake up together compete for the GIL, and would starve the session's thread.
+WAITERS_FEW = 50
 
 
 def reject_event_loop() -> None:
@@ -50,8 +52,12 @@ class Runner:
         self.blocks: dict[Block, threading.Thread] = {}
         #: The running calls of `lead`, and their threads.
         self._leaders: dict[Leadership, threading.Thread] = {}
-        #: The thread that closes the session when its job or its call of `lead` has ended.
+        #: The thread that closes the session when its own work has ended.
         self._closer: threading.Thread | None = None
+        #: The blocks of plain locks that this thread must leave before that.
+        self._closer_blocks: list[Block] = []
+        #: One for each thread that waits in `call`. An item of None only wakes the thread.
+        self._mailboxes: set[green.Mailbox[Any]] = set()
         self._process = process()
         self._started: tuple[asyncio.AbstractEventLoop, native.Thread, asyncio.Event] | None = None
         self._start_lock = threading.RLock()
@@ -97,12 +103,13 @@ class Runner:
                     task.cancel()
 
         try:
+            self._mailboxes.add(finished)
             self.soon(begin)
             ended, is_alive = None, True
             while ended is None and is_alive:
                 # A greenlet that waits here survives a fork, but the thread does not.
                 is_alive = thread.is_alive() and not self.is_inherited()
-                ended = finished.get(WAKE_SECONDS)
+                ended = finished.get(self._wake_seconds(caller))
                 if not is_release:
                     shutdown.exit_if_stopping()
             if ended is None or ended.cancelled():
@@ -111,6 +118,13 @@ class Runner:
         except BaseException:
             self.soon(abandon)
             raise
+        finally:
+            self._mailboxes.discard(finished)
+
+    def wake_callers(self) -> None:
+        """Lets each waiting thread notice a shutdown or a close now."""
+        for mailbox in self._mailboxes.copy():
+            mailbox.put(None)
 
     def soon(self, callback: Callable[[], object]) -> None:
         """Schedules a callback on the loop, if it runs in this process."""
@@ -145,7 +159,7 @@ class Runner:
             return
         closer, deadline = threading.current_thread(), native.monotonic() + CLOSE_SECONDS
         # The work itself, or a signal handler on top of it, cannot wait for the work's end.
-        is_working = self._is_working(closer)
+        is_working = self._is_working(closer) or self._stop_own_blocks(closer)
         if is_working:
             self._closer = closer
         self.soon(self._stop_jobs)
@@ -161,7 +175,16 @@ class Runner:
             _, thread, stop = self._started
             self.soon(lambda: self._begin_stop(closer, stop))
             thread.join(2 * DEADLINE_SECONDS)
+            self.wake_callers()
         shutdown.unregister(self)
+
+    def _wake_seconds(self, caller: threading.Thread) -> float:
+        seconds = WAKE_SECONDS * (len(self._mailboxes) / WAITERS_FEW) ** 2
+        if seconds <= WAKE_SECONDS or self._is_closed or shutdown.is_stopping():
+            return WAKE_SECONDS
+        # Work under a lease must receive its cancellation promptly, and the main thread its signals.
+        is_urgent = blocks.enclosing_grants() or caller is threading.main_thread()
+        return WAKE_SECONDS if is_urgent else seconds
 
     def _stop_jobs(self) -> None:
         for state in self.session._own_states():
@@ -172,21 +195,43 @@ class Runner:
         jobs = [job for state in self.session._own_states() for job in state.running_jobs(closer)]
         return {grant for job in jobs for grant in job._grants}
 
+    def _blocks_of(self, thread: threading.Thread) -> list[Block]:
+        return [block for block, owner in self.blocks.copy().items() if owner is thread]
+
     def _is_working(self, thread: threading.Thread) -> bool:
-        own = [block for block, owner in self.blocks.copy().items() if owner is thread]
+        own = self._blocks_of(thread)
         is_in_job = any(self._job_grants(thread).intersection(block.grants) for block in own)
-        return is_in_job or thread in self._leaders.copy().values()
+        is_in_lock = any(block in self._closer_blocks for block in own)
+        return is_in_job or is_in_lock or thread in self._leaders.copy().values()
+
+    # Returns whether the closing thread will continue to work under a plain lock. A block that
+    # closes the session itself, outside of `run`, asks for the release.
+    def _stop_own_blocks(self, closer: threading.Thread) -> bool:
+        own = self._blocks_of(closer)
+        is_in_run = any(not block.releases and block.grants[0].runs for block in own)
+        if not own or not (is_in_run or signals.is_in_handler()):
+            return False
+
+        def stop() -> None:
+            for grant in {grant for block in own for grant in block.grants}:
+                if not grant.runs:
+                    grant.abandon()
+                for cancel in tuple(grant.runs):
+                    cancel()
+
+        self._closer_blocks = own
+        self.soon(stop)
+        return True
 
     def _is_busy(self, closer: threading.Thread) -> bool:
         return bool(self._leaders or self.busy_threads() - {closer} or self._job_grants(closer))
 
     def _begin_stop(self, closer: threading.Thread, stop: asyncio.Event) -> None:
-        # A release would admit the next holder while a thread still works. Let its lease expire.
         working = self.busy_threads() - {closer}
         for block, thread in self.blocks.copy().items():
-            for grant in block.grants:
-                if thread in working and grant.lost() is None:
-                    grant.end(Lost(grant.belief.token, "closed"))
+            if thread in working:
+                for grant in block.grants:
+                    grant.abandon()
         self._closer = closer
         stop.set()
 

@@ -27,6 +27,9 @@ class Closable(Protocol):
     def busy_threads(self) -> set[threading.Thread]:
         """The threads that are in a block of one of its guards."""
 
+    def wake_callers(self) -> None:
+        """Wakes the threads that wait for one of its calls."""
+
     def close(self) -> None:
         """Releases the leases that no other thread is using."""
 
@@ -69,6 +72,8 @@ def _stop_threads() -> None:
         busy = {thread for session in list(_open) for thread in session.busy_threads()}
         for thread in busy - {threading.main_thread()}:
             raise_in(thread, exit_exception(thread))
+        for session in list(_open):
+            session.wake_callers()
 
 
 def _on_sigterm() -> None:
