@@ -26,7 +26,7 @@ async def work(guard: tenure.Guard) -> None:
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, tenure.Election]]:
     async with tenure.open() as session:  # The service also starts while Tenure is down.
         election = session.election("billing/leader")
-        leading = asyncio.create_task(election.lead(work))
+        leading = asyncio.create_task(election.lead(work, restart_after=5))
         yield {"election": election}
         election.stop()
         await leading

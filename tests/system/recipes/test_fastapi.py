@@ -1,8 +1,9 @@
-"""examples/recipes/fastapi_app.py and examples/python/scheduled.py under uvicorn."""
+"""The FastAPI recipes and examples/python/scheduled.py under uvicorn."""
 
 import re
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from rig import ROOT, TENURE_BIN, Member, new_folder, request, until
 
@@ -13,10 +14,13 @@ LEADER, FOLLOWER, UNHEALTHY = (200, True), (200, False), (503, False)
 
 
 class FastApiTest(RecipeTest):
+    def address(self, replica: Machine) -> str:
+        found = self.until("uvicorn", lambda: re.search(r"running on http://(\S+) ", replica.log()))
+        return found[1]
+
     def health(self, replica: Machine) -> tuple[int, bool]:
         """The status of the health endpoint, and whether the replica leads."""
-        found = self.until("uvicorn", lambda: re.search(r"running on http://(\S+) ", replica.log()))
-        status, body = request(found[1], "GET", "/healthz", seconds=60)
+        status, body = request(self.address(replica), "GET", "/healthz", seconds=60)
         self.assertIsInstance(body, dict)
         return status, body["leading"]
 
@@ -71,11 +75,26 @@ class FastApiTest(RecipeTest):
         replica.exit_code()
         self.leader([self.start(UVICORN)])
 
-    def test_failed_work_hands_over_and_fails_the_health_check(self) -> None:
+    def test_failed_work_is_logged_restarts_and_hands_over(self) -> None:
         failing = self.start(UVICORN.replace("fastapi_app", "failing_work"))
-        self.until("an unhealthy replica", lambda: self.health(failing) == UNHEALTHY)
+        self.until("a second term", lambda: len(self.tenure.ends("billing/leader")) >= 2)
+        self.assertIn("the work failed with token", failing.log())
         self.leader([self.start(UVICORN)])
-        self.assertEqual(list(self.tenure.ends("billing/leader").values()), ["released"])
+        self.assertEqual(self.health(failing), FOLLOWER)
+        self.assertEqual(set(self.tenure.ends("billing/leader").values()), {"released"})
+
+    def test_requests_take_turns_in_a_thread_pool(self) -> None:
+        address = self.address(self.start(UVICORN.replace("fastapi_app", "fastapi_lock")))
+
+        def charge(_: int) -> int:
+            status, body = request(address, "POST", "/accounts/7/charge", seconds=60)
+            self.assertEqual(status, 200, self.logs())
+            return int(body["token"])
+
+        with ThreadPoolExecutor(60) as clients:  # More than FastAPI has threads.
+            tokens = sorted(clients.map(charge, range(200)))
+        expected = [f"{what} with token {token}" for token in tokens for what in ("begins", "ends")]
+        self.assertEqual(self.stdout().splitlines(), expected)
 
     def test_replicas_run_each_scheduled_time_once(self) -> None:
         # After a failed run with the same schedule, the replicas catch up at once.
