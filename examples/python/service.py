@@ -19,7 +19,7 @@ async def work(guard: tenure.Guard) -> None:
 
 async def main() -> None:
     async with tenure.open() as session:
-        await session.election("billing/leader", ttl=5).lead(work)
+        await session.election("billing/leader", ttl=5).lead(work, restart_after=2)
 
 
 try:
