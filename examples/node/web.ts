@@ -1,0 +1,56 @@
+// A replica of a web service with a leader, a lock in a request, and a scheduled job.
+// Usage: DATABASE_URL=… PORT=8080 node build/web.js. The schema is in ../web.sql.
+
+import { type IncomingMessage, createServer } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import pg from "pg";
+import { type Lease, open } from "tenure-client";
+
+const database = new pg.Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
+database.on("error", (error) => console.error(`an idle connection broke: ${error.message}`));
+
+const client = open();
+const election = client.election("billing/leader");
+
+async function sweep({ token, signal }: Lease): Promise<void> {
+  while (!signal.aborted) {
+    await database.query("INSERT INTO sweeps VALUES ($1)", [token]);
+    await sleep(1000);
+  }
+}
+
+async function report({ token }: Lease, key: string): Promise<void> {
+  await database.query("INSERT INTO reports VALUES ($1, $2)", [key, token]);
+}
+
+async function charge(account: string): Promise<number> {
+  try {
+    await client.withLock(`billing/account/${account}`, { timeoutMs: 30_000 }, ({ token }) =>
+      database.query("INSERT INTO charges VALUES ($1, $2)", [account, token]),
+    );
+    return 200;
+  } catch (error) {
+    console.error(`the charge of ${account} failed: ${String(error)}`);
+    return 503;
+  }
+}
+
+async function route({ method, url = "" }: IncomingMessage): Promise<number> {
+  if (url === "/healthz") return election.health().healthy ? 200 : 503;
+  if (method === "POST" && url.startsWith("/charge/")) return charge(url.slice("/charge/".length));
+  return 404;
+}
+
+const server = createServer((request, response) => {
+  void route(request).then((status) => response.writeHead(status).end());
+});
+server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
+
+process.once("SIGTERM", () => {
+  server.close();
+  void client.close(); // This releases no lease while its work runs.
+});
+await Promise.all([
+  election.lead({ restartAfterMs: 2000 }, sweep),
+  client.schedule("billing/report", { cron: "* * * * *", zone: "UTC" }, report),
+]);

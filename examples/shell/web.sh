@@ -1,0 +1,39 @@
+#!/bin/sh
+# A replica of a service with a leader, a lock in a request, and a scheduled job. See ../web.sql.
+#
+#   web.sh                  runs the leader and the job until SIGTERM
+#   web.sh charge ACCOUNT   handles one request; let your web server call it
+: "${DATABASE_URL:?set it to postgres://USER@HOST/DATABASE}"
+
+execute() { # statement, value of :'key'
+  # With a trap, the shell waits for psql. If psql were killed, its statement would outlive the lease.
+  trap 'exit 143' TERM
+  echo "$1" | psql -Xq -v ON_ERROR_STOP=1 -v token="$TENURE_TOKEN" -v key="${2-}" "$DATABASE_URL" || exit
+}
+
+serve() {
+  tenure run --cron '* * * * *' --zone UTC --repeat billing/report -- "$0" report &
+  job=$!
+  trap 'kill $job $!; wait; exit 0' INT TERM
+  # `tenure run` exits after one term. This loop does what Restart=always does under systemd.
+  while :; do
+    tenure run --standby billing/leader -- "$0" sweep &
+    wait $! || echo "billing/leader ended with code $?" >&2
+    sleep 2 &
+    wait $!
+  done
+}
+
+case "${1:-serve}" in
+  serve) serve ;;
+  charge)
+    tenure run --timeout 30s "billing/account/${2:?name an account}" -- "$0" debit "$2" && exit
+    echo "the charge of $2 failed: exit code $?" >&2
+    exit 1
+    ;;
+  # `tenure run` starts these three under their leases.
+  sweep) while execute "INSERT INTO sweeps VALUES (:token)"; do sleep 1; done ;;
+  report) execute "INSERT INTO reports VALUES (:'key', :token)" "$TENURE_OCCURRENCE" ;;
+  debit) execute "INSERT INTO charges VALUES (:'key', :token)" "$2" ;;
+  *) echo "usage: web.sh [charge ACCOUNT]" >&2 && exit 2 ;;
+esac
