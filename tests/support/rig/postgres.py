@@ -74,16 +74,20 @@ class Postgres(Database):
         stack.callback(self._process.stop, signal.SIGQUIT)
         command = [f"{programs()}/postgres", "-D", "data", "-F", "-k", "", "--log_line_prefix=%d "]
         self._command = [*command, "-h", "127.0.0.1", "-p", str(self.port), *flags]
-        self._start()
+        self.start()
 
     def switch_over(self) -> None:
         """Restarts as a standby, and promotes that. The new timeline lacks no commit."""
-        self._process.stop(signal.SIGINT)
+        self.stop()
         (self._process.folder / "data/standby.signal").touch()
-        self._start()
+        self.start()
         assert self.query("SELECT pg_promote()") == "t"
 
-    def _start(self) -> None:
+    def stop(self) -> None:
+        """A fast shutdown, which aborts the running statements."""
+        self._process.stop(signal.SIGINT)
+
+    def start(self) -> None:
         self._process.spawn(self._command)
         self._process.wait_until(lambda output: "ready to" in output)
 

@@ -12,18 +12,26 @@ WAIT_SECONDS_MAX = 90
 Found = TypeVar("Found")
 
 
-def until(what: str, probe: Callable[[], Found | None], seconds: float = WAIT_SECONDS_MAX) -> Found:
-    """Polls until `probe` returns a true value, and returns that value. Raises `TimeoutError`."""
+def until(
+    what: str,
+    probe: Callable[[], Found | None],
+    seconds: float = WAIT_SECONDS_MAX,
+    pause_min: float = 0,
+) -> Found:
+    """Polls until `probe` returns a true value, and returns that value. Raises `TimeoutError`.
+
+    `pause_min` is for costly probes.
+    """
     pauses = _pauses(what, seconds)
     while not (found := probe()):
-        time.sleep(next(pauses))
+        time.sleep(max(next(pauses), pause_min))
     return found
 
 
 async def eventually(
     probe: Callable[[], Any], seconds: float = WAIT_SECONDS_MAX, pause_min: float = 0
 ) -> Any:
-    """`until` for asyncio. `probe` may return an awaitable. `pause_min` is for costly probes."""
+    """`until` for asyncio. `probe` may return an awaitable."""
     pauses = _pauses("a condition", seconds)
     while True:
         found = probe()

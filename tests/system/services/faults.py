@@ -11,8 +11,6 @@ from .replicas import Replicas
 
 LEASE = "billing/leader"
 REPLICAS = 3
-#: Longer than the ttl and a request timeout together, so that a replica which gives up does so.
-OUTAGE_SECONDS = 12
 
 
 @dataclass(frozen=True)
@@ -84,26 +82,6 @@ def revoke(service: Service) -> str:
     )
 
 
-def outage(service: Service) -> str:
-    term, pid = service.settle()
-    service.cluster.kill()
-    down_at = time.monotonic()
-    # One follower restarts meanwhile, and so starts without the cluster.
-    service.replicas.kill(min(service.replicas.running.keys() - {pid}))
-    service.replicas.start()
-    stopped_at = service.replicas.end_of(term)
-    service.replicas.wait(
-        "the end of the outage", lambda: time.monotonic() > down_at + OUTAGE_SECONDS
-    )
-    assert service.replicas.terms()[-1].token == term.token, "a replica led without the cluster"
-    up_at = time.monotonic()
-    service.cluster.start()
-    return (
-        f"leader stopped after {stopped_at - down_at:.1f} s; new leader "
-        f"{service.replicas.successor(term).started_at - up_at:.1f} s after the members' restart"
-    )
-
-
 def restore(service: Service) -> str:
     cluster, replicas = service.cluster, service.replicas
     term, _ = service.settle()
@@ -129,4 +107,4 @@ def restore(service: Service) -> str:
     return f"all replicas exited within {exited_at - restored_at:.1f} s of the restore"
 
 
-FAULTS = [kill, sigterm, revoke, outage, restore]
+FAULTS = [kill, sigterm, revoke, restore]

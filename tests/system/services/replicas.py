@@ -57,13 +57,12 @@ class Replicas:
         self._stack.callback(process.kill)
         self.running[process.pid] = Replica(process, stderr)
 
-    def kill(self, pid: int, term: Term | None = None) -> None:
-        """Kills a replica, and records the end of its term if it has one."""
+    def kill(self, pid: int, term: Term) -> None:
+        """Kills the leader, and records the end of its term."""
         process = self.running.pop(pid).process
         process.kill()
         process.wait()
-        if term:
-            os.write(self._pipe, f"killed with token {term.token}\n".encode())
+        os.write(self._pipe, f"killed with token {term.token}\n".encode())
 
     def terms(self) -> list[Term]:
         return terms_of(list(self._lines))

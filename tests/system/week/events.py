@@ -1,0 +1,129 @@
+"""The events of the week. To add one, write a function and list it in `EVENTS`.
+
+An event starts with healthy services, and repairs what it breaks. If it excuses failures, it
+records a disruption. A sleep here is the length of a fault, and never a wait for the services.
+"""
+
+import contextlib
+import os
+import signal
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+
+import psutil
+from rig import Member, until
+from rig.cpu import cpu_limit
+
+from .fleet import Fleet
+from .history import ACCOUNT, JOB, LEADER, REPLICAS, TTL_SECONDS, Kind
+from .service import Replica, Service
+
+#: After SIGTERM: how long a request stays blocked, and how much longer the leader and the job do.
+#: Some of that work outlasts the 3 s for which `close` waits.
+BLOCKED_SECONDS = [(1, 1), (1, 4), (4, 1)]
+#: tests/conformance has the large bursts, which cost too much processor time here.
+BURST = 100
+#: Each request of the shell starts six processes.
+SHELL_BURST = 10
+#: A free lock should take 4 s. The rest is for a failover of the cluster, and for a busy machine.
+SILENT_SECONDS_MAX = 15
+
+
+def deployment(fleet: Fleet) -> None:
+    """Replaces each replica while its work is blocked in the database."""
+
+    def deploy(service: Service) -> None:
+        lengths = fleet.random(service.language).sample(BLOCKED_SECONDS, REPLICAS)
+        old = list(service.serving)
+        with contextlib.ExitStack() as stack:
+            jobs = {it: stack.enter_context(service.database.block(it.name, JOB)) for it in old}
+            runner = until("a run of the job", lambda: _runner(service))
+            old.sort(key=lambda replica: replica.name != runner)
+            for replica, (request_seconds, job_seconds) in zip(old, lengths, strict=True):
+                leader = stack.enter_context(service.database.block(replica.name, LEADER))
+                requests = stack.enter_context(service.database.block(replica.name, ACCOUNT))
+                calls = _occupy(service, replica, fleet.new_account())
+                stack.callback(wait, calls)
+                with service.stopping(replica):
+                    time.sleep(request_seconds)
+                    requests.close()
+                    time.sleep(job_seconds)
+                    leader.close()
+                    jobs[replica].close()
+                    service.start_replica()
+
+    fleet.each(deploy)
+
+
+def _runner(service: Service) -> str | None:
+    run = service.database.running(JOB)
+    # The first run of the week fails at once.
+    return run.replica if run and time.time() > run.start + 1 else None
+
+
+def _occupy(service: Service, replica: Replica, account: str) -> list[Future[None]]:
+    """Waits until the replica is at work, and lets another replica wait for the same account."""
+    first = service.charge(replica, account)
+    until("the request's statement", lambda: service.database.running(ACCOUNT + account))
+    if service.leader() == replica.name:
+        until("the leader's statement", lambda: service.database.running(LEADER))
+    rival = next(other for other in reversed(service.serving) if other is not replica)
+    return [first, service.charge(rival, account)]
+
+
+def database_down(fleet: Fleet) -> None:
+    with fleet.disrupted(Kind.DATABASE_DOWN):
+        fleet.postgres.stop()
+        time.sleep(10)
+        fleet.postgres.start()
+
+
+def burst(fleet: Fleet) -> None:
+    """Each leader in turn gets many requests at once, on a quarter of a core."""
+    for service in fleet.services:
+        leader = next(it for it in service.serving if it.name == service.leader())
+        count = SHELL_BURST if service.language == "shell" else BURST
+        with cpu_limit(leader.pid):
+            wait([service.charge(leader, fleet.new_account()) for _ in range(count)])
+
+
+def silent_member(fleet: Fleet) -> None:
+    """Suspends the member with the most connections for a ttl. Each replica takes a free lock."""
+    member = max(fleet.cluster.members, key=_connections)
+    os.kill(member.pid, signal.SIGSTOP)
+    calls = [
+        service.charge(replica, fleet.new_account(), SILENT_SECONDS_MAX)
+        for service in fleet.services
+        for replica in service.serving
+    ]
+    time.sleep(TTL_SECONDS)
+    wait(calls)
+    os.kill(member.pid, signal.SIGCONT)
+    member.wait_until_serving()
+
+
+def _connections(member: Member) -> int:
+    return len(psutil.Process(member.pid).net_connections("tcp4"))
+
+
+def cluster_down(fleet: Fleet) -> None:
+    """Meanwhile, one follower of each service stops, and its successor starts."""
+
+    def replace_follower(service: Service) -> None:
+        with service.stopping(next(it for it in service.serving if it.name != service.leader())):
+            service.start_replica()
+
+    with fleet.disrupted(Kind.CLUSTER_RESTART):
+        fleet.cluster.kill()
+        with fleet.disrupted(Kind.CLUSTER_DOWN):
+            end = time.monotonic() + 20
+            fleet.each(replace_follower)
+            time.sleep(max(0, end - time.monotonic()))
+        fleet.cluster.start()
+
+
+EVENTS: dict[str, Callable[[Fleet], None]] = {
+    event.__name__: event
+    for event in (deployment, database_down, burst, silent_member, cluster_down)
+}

@@ -1,0 +1,107 @@
+"""A managed cluster, a PostgreSQL server, and the services that share them."""
+
+import contextlib
+import itertools
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from random import Random
+
+from rig import Postgres, until
+from rig.managed import Managed
+from rig.overlap import reporting
+
+from .database import FLAGS
+from .history import REPLICAS, History, Kind
+from .judge import LIVENESS, SAFETY, violations
+from .service import Service
+
+#: Four ttls. After an outage, a grant to a waiter that has gone can take one of them.
+RECOVERY_SECONDS_MAX = 60
+
+
+class Fleet:
+    def __init__(self, stack: contextlib.ExitStack, seed: int, languages: list[str]) -> None:
+        self.seed = seed
+        self.postgres = Postgres(stack, flags=FLAGS)
+        self.cluster = Managed(stack)
+        stack.enter_context(reporting(lambda: [self.cluster.logs()]))
+        self.services = [Service(stack, it, self.cluster, self.postgres) for it in languages]
+        self._accounts = itertools.count()
+        for _ in range(REPLICAS):
+            self.each(Service.start_replica)
+        self.each(
+            lambda service: until("all replicas to campaign", service.all_campaign, pause_min=1)
+        )
+        self._start = time.time()
+
+    def random(self, purpose: str) -> Random:
+        """Each purpose has its own sequence, so that the threads' order changes no choice."""
+        return Random(f"{self.seed} {purpose}")
+
+    def new_account(self) -> str:
+        return f"customer{next(self._accounts)}"
+
+    def each(self, action: Callable[[Service], object]) -> None:
+        """Acts on all services at once, and reports every failure with its service's logs."""
+
+        def act(service: Service) -> None:
+            with reporting(
+                lambda: [f"{name}:\n{log[-1_500:]}" for name, log in service.logs().items()]
+            ):
+                action(service)
+
+        with ThreadPoolExecutor(len(self.services)) as threads:
+            results = [threads.submit(act, service) for service in self.services]
+        if errors := [error for result in results if (error := result.exception())]:
+            raise BaseExceptionGroup("services have failed", errors)
+
+    @contextlib.contextmanager
+    def disrupted(self, kind: Kind) -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            for service in self.services:
+                stack.enter_context(service.disrupted(kind))
+            yield
+
+    @contextlib.contextmanager
+    def traffic(self, choices: Random) -> Iterator[None]:
+        """From time to time, two replicas of each service compete for an account."""
+        is_over = threading.Event()
+        calls: list[Future[None]] = []
+
+        def send() -> None:
+            pause = choices.uniform(0, 8)
+            while not is_over.wait(pause):
+                pause = choices.uniform(8, 20)
+                account = self.new_account()
+                for service in self.services:
+                    for replica in choices.sample(list(service.serving), 2):
+                        calls.append(service.charge(replica, account))
+
+        with ThreadPoolExecutor(1) as thread:
+            sender = thread.submit(send)
+            try:
+                yield
+            finally:
+                is_over.set()
+        for call in [sender, *calls]:
+            call.result()
+
+    def judge(self) -> None:
+        """Waits until the services have recovered from an event, and applies all rules."""
+        end = time.time()
+        self.each(lambda service: self._judge(service, end))
+
+    def _judge(self, service: Service, end: float) -> None:
+        def recovered() -> History | None:
+            history = service.history(self._start, end)
+            is_late = time.time() > end + RECOVERY_SECONDS_MAX
+            return history if is_late or not violations(history, LIVENESS) else None
+
+        found = violations(until("the recovery", recovered, pause_min=0.5), SAFETY + LIVENESS)
+        lines = [f"{rule} ({len(cases)} times): {cases[0]}" for rule, cases in found.items()]
+        assert not lines, "\n".join(f"{service.language} breaks {line}" for line in lines)
+        until("all replicas to campaign", service.all_campaign, pause_min=1)
+        for replica in service.serving:
+            until(f"{replica.name} to be healthy", replica.is_healthy)

@@ -1,0 +1,155 @@
+"""The example `web` of one language: its replicas, its callers and its database."""
+
+import contextlib
+import os
+import signal
+import sys
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+
+import psutil
+from rig import (
+    ROOT,
+    TENURE_BIN,
+    Postgres,
+    Process,
+    new_folder,
+    postgres,
+    request,
+    reserve_address,
+    until,
+)
+from rig.managed import Managed
+
+from .database import AuditedDatabase
+from .history import LEADER, REQUEST_SECONDS_MAX, Disruption, History, Kind, Request
+
+BINARIES = Path(TENURE_BIN).parent
+PROGRAMS: dict[str, list[str | Path]] = {
+    "python": [sys.executable, ROOT / "examples/python/web.py"],
+    "go": [ROOT / "target/go/bin/web"],
+    "node": ["node", ROOT / "examples/node/build/web.js"],
+    "rust": [BINARIES / "examples/web"],
+    "shell": [sys.executable, Path(__file__).parent / "gateway.py", ROOT / "examples/shell/web.sh"],
+}
+CALLERS_MAX = 1_000
+
+
+class Replica(Process):
+    def __init__(self, stack: contextlib.ExitStack, name: str) -> None:
+        super().__init__(stack, new_folder(stack) / f"{name}.log")
+        self.name = name
+        self.address = reserve_address(stack)
+
+    @property
+    def exit_code(self) -> int | None:
+        return self._process.poll() if self._process else None
+
+    def is_healthy(self) -> bool:
+        return request(self.address, "GET", "/healthz")[0] == 200
+
+    def kill(self) -> None:
+        """Also kills the descendants, which would otherwise campaign for ever."""
+        pending = [psutil.Process(self.pid)] if self.is_running else []
+        while pending:
+            process = pending.pop()
+            with contextlib.suppress(psutil.NoSuchProcess):
+                process.suspend()
+                pending += process.children()
+                process.kill()
+        super().kill()
+
+
+class Service:
+    """Its namespace is its language. No supervisor restarts a replica that exits."""
+
+    def __init__(
+        self, stack: contextlib.ExitStack, language: str, cluster: Managed, server: Postgres
+    ) -> None:
+        self.language = language
+        self.database = AuditedDatabase(stack, server)
+        #: The replicas that get requests.
+        self.serving: list[Replica] = []
+        self._replicas: list[Replica] = []
+        self._requests: list[Request] = []
+        self._disruptions: list[Disruption] = []
+        self._cluster = cluster
+        self._callers = stack.enter_context(ThreadPoolExecutor(CALLERS_MAX))
+        self._stack = stack.enter_context(contextlib.ExitStack())
+        self._variables = {
+            "TENURE_ACCESS_FILE": str(cluster.new_access_file("billing", language)),
+            "PATH": f"{BINARIES}:{postgres.programs()}:{os.environ['PATH']}",
+            # The judge looks for English messages.
+            "LC_ALL": "C.UTF-8",
+        }
+
+    def start_replica(self) -> None:
+        replica = Replica(self._stack, f"{self.language}-{len(self._replicas) + 1}")
+        self._replicas.append(replica)
+        variables = {
+            "PORT": replica.address.rpartition(":")[2],
+            "DATABASE_URL": f"{self.database.url}&application_name={replica.name}",
+            "TENURE_HOLDER": replica.name,
+        }
+        replica.spawn(PROGRAMS[self.language], self._variables | variables)
+        replica.wait_until(lambda _: replica.is_healthy())
+        self.serving.append(replica)
+
+    @contextlib.contextmanager
+    def stopping(self, replica: Replica) -> Iterator[None]:
+        """Sends SIGTERM before the block, and waits for the exit after it."""
+        with self.disrupted(Kind.SHUTDOWN, replica.name):
+            self.serving.remove(replica)
+            assert replica.is_running, f"{replica.name} has exited by itself"
+            os.kill(replica.pid, signal.SIGTERM)
+            yield
+            until(f"the exit of {replica.name}", lambda: not replica.is_running)
+
+    @contextlib.contextmanager
+    def disrupted(self, kind: Kind, replica: str | None = None) -> Iterator[None]:
+        disruption = Disruption(kind, replica, start=time.time())
+        self._disruptions.append(disruption)
+        yield
+        disruption.end = time.time()
+
+    def charge(
+        self, replica: Replica, account: str, seconds_max: float = REQUEST_SECONDS_MAX
+    ) -> Future[None]:
+        """Sends a request in the background, and records its result."""
+        start = time.time()
+
+        def call() -> None:
+            status, _ = request(replica.address, "POST", f"/charge/{account}", seconds=seconds_max)
+            self._requests.append(
+                Request(replica.name, account, status, seconds_max, start=start, end=time.time())
+            )
+
+        return self._callers.submit(call)
+
+    def all_campaign(self) -> bool:
+        member = self._cluster.members[0]
+        waiters = member.ask(f"/v1/queue?namespace={self.language}&name={LEADER}")["waiters"]
+        candidates = {waiter["holder"] for waiter in waiters if waiter["connected"]}
+        return candidates | {self.leader()} == {replica.name for replica in self.serving}
+
+    def leader(self) -> str | None:
+        """The replica that has last worked as the leader."""
+        sections = reversed(self.database.sections())
+        return next((section.replica for section in sections if section.lease == LEADER), None)
+
+    def logs(self) -> dict[str, str]:
+        return {it.name: it.log.read_text(errors="replace") for it in self._replicas}
+
+    def history(self, start: float, end: float) -> History:
+        return History(
+            start=start,
+            end=end,
+            # The requests are read first, so that the sections and logs cover all of them.
+            requests=list(self._requests),
+            sections=self.database.sections(),
+            logs=self.logs(),
+            disruptions=self._disruptions,
+            exits={it.name: it.exit_code for it in self._replicas if it.exit_code is not None},
+        )

@@ -1,0 +1,31 @@
+"""An ordinary week: the examples `web` go through routine events, and their own records judge them.
+
+    events ──> three replicas in each language ──> statements, responses and logs ──> judge
+
+The work blocks in PostgreSQL, and ignores a cancellation until its statement has ended. A seed
+chooses the order of the events, the traffic, and how long work blocks. The job runs each minute of
+the real clock, so a seed does not fix which event it meets. `-s` shows the progress.
+"""
+
+import contextlib
+import time
+
+import pytest
+from rig.builds import BUILDS
+
+from .events import EVENTS
+from .fleet import Fleet
+
+pytestmark = [*BUILDS["go"], *BUILDS["node"]]
+
+
+def test_services_survive_the_week(seed: int, pytestconfig: pytest.Config) -> None:
+    events = [EVENTS[name] for name in pytestconfig.getoption("events").split(",")]
+    with contextlib.ExitStack() as stack:
+        fleet = Fleet(stack, seed, pytestconfig.getoption("languages").split(","))
+        fleet.random("order").shuffle(events)
+        for event in events:
+            print(f"{time.time():.0f}: {event.__name__}", flush=True)
+            with fleet.traffic(fleet.random(event.__name__)):
+                event(fleet)
+            fleet.judge()
