@@ -93,8 +93,8 @@ impl AccessFile {
     /// As [`AccessFile::read`], with the path. Also fails if the two namespaces differ.
     pub fn open(path: &Path, namespace: Option<&str>) -> Result<(PathBuf, AccessFile), String> {
         let shown = path.to_string_lossy();
-        if secret::is_in(&shown) || shown.trim_start().starts_with('{') {
-            return Err("it must be the file's path, not its content".to_owned());
+        if secret::is_in(&shown) || shown.trim_start().starts_with('{') || crate::path::is_content(path) {
+            return Err(crate::path::CONTENT.to_owned());
         }
         let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
         let access = AccessFile::read(&path).map_err(|fault| format!("{shown}: {fault}"))?;

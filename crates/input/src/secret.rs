@@ -48,6 +48,13 @@ pub fn is_jwt(text: &str) -> bool {
     text.starts_with(JWT_START) && text.chars().all(is_in_jwt) && has_three_parts()
 }
 
+/// The claim `exp` of a JWT, in Unix seconds. The signature is not verified.
+pub fn jwt_expiry(text: &str) -> Option<u64> {
+    let claims = crate::base64::decode(text.split('.').nth(1)?)?;
+    let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
+    claims["exp"].as_f64().map(|seconds| seconds as u64)
+}
+
 /// Whether `text` appears to contain a secret.
 pub fn is_in(text: &str) -> bool {
     matches!(hidden(text), Cow::Owned(_))
