@@ -3,11 +3,13 @@
 //! ```text
 //!     campaign ──▶ work ──lost, revoked, resigned──▶ cancel, wait for the work, release ──▶ campaign
 //!                   ├─────shutdown─────────────────▶ cancel, wait for the work, release ──▶ return
+//!                   ├─────fails, `restart_after`───▶ release, pause ──────────────────────▶ campaign
 //!                   └─────the work returns─────────▶ release ─────────────────────────────▶ return
 //! ```
 
 use std::fmt::Display;
 use std::pin::{Pin, pin};
+use std::time::Duration;
 
 use super::candidate::Activity;
 use super::term::Term;
@@ -18,11 +20,12 @@ use crate::warning::warn;
 impl Election {
     /// Campaigns, and runs `work` in each term, until `shutdown` resolves or the session is closed.
     /// It then returns `Ok(None)`. If the work returns by itself during a valid term, the call
-    /// releases the lease and returns that result.
+    /// releases the lease and returns that result. With [`Election::restart_after`], it campaigns
+    /// again after an error.
     ///
     /// **The work must end when [`Term::cancelled`] resolves.** The call waits for that, so two
     /// works never overlap. Meanwhile it extends the lease if it can. Then it releases the lease,
-    /// and campaigns again unless the program shuts down. An error of a cancelled work is logged.
+    /// and campaigns again unless the program shuts down. Each error of the work is logged.
     ///
     /// Dropping the future drops the work. The lease is released in the background when the last
     /// clone of the term is gone.
@@ -80,6 +83,11 @@ impl Election {
                 TermEnd::Shutdown => return Ok(None),
                 TermEnd::OtherCluster(error) => return Err(error.into()),
                 TermEnd::Returned(result) => return result.map(Some),
+                TermEnd::Restart(pause) => {
+                    if tokio::time::timeout(pause, &mut stop).await.is_ok() {
+                        return Ok(None);
+                    }
+                }
             }
         }
     }
@@ -100,7 +108,7 @@ impl Election {
             result = &mut work => {
                 // The work may have been the first to notice the end of the term.
                 if !term.is_cancelled() {
-                    return TermEnd::Returned(result);
+                    return self.end_after(result);
                 }
                 self.log_error(result);
                 return TermEnd::Cancelled;
@@ -118,6 +126,18 @@ impl Election {
         };
         self.log_error(result);
         end
+    }
+
+    /// Decides how a term ends if its work has returned by itself.
+    fn end_after<T, E: Display>(&self, result: Result<T, E>) -> TermEnd<T, E> {
+        let Err(error) = &result else { return TermEnd::Returned(result) };
+        let failure = format!("the work of {:?} failed: {error}", self.name);
+        let Some(pause) = self.restart_after else {
+            warn(&format!("{failure}; the campaign ends, because Election::restart_after is not set"));
+            return TermEnd::Returned(result);
+        };
+        warn(&format!("{failure}; campaigning again in {pause:?}"));
+        TermEnd::Restart(pause)
     }
 
     async fn step_down<T, E>(&self, term: &Term, end: &TermEnd<T, E>) {
@@ -148,4 +168,6 @@ enum TermEnd<T, E> {
     OtherCluster(Error),
     /// The work returned by itself.
     Returned(Result<T, E>),
+    /// The work failed, and the candidate campaigns again after this pause.
+    Restart(Duration),
 }

@@ -48,6 +48,8 @@ pub struct Election {
     ttl: Duration,
     margin: StopMargin,
     value: Option<String>,
+    /// `None` ends `lead` at the first failure of its work.
+    restart_after: Option<Duration>,
     candidate: Arc<Candidate>,
 }
 
@@ -63,6 +65,7 @@ impl Session {
             ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),
             margin: StopMargin::default(),
             value: None,
+            restart_after: None,
             candidate: Arc::default(),
         }
     }
@@ -93,6 +96,12 @@ impl Election {
     /// Sets the value with which each term begins, such as the candidate's address.
     pub fn value(self, value: impl Into<String>) -> Election {
         Election { value: Some(value.into()), ..self }
+    }
+
+    /// If the work of [`Election::lead`] returns an error, releases the lease, pauses this long, and
+    /// campaigns again. By default, `lead` returns that error. A panic always ends `lead`.
+    pub fn restart_after(self, pause: Duration) -> Election {
+        Election { restart_after: Some(pause), ..self }
     }
 
     /// Waits until this candidate leads, through any outage. Returns the current term if it already
