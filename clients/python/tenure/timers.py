@@ -49,6 +49,7 @@ def call_later(
 def call_in_ticks(seconds: float, callback: Callable[[], object]) -> Callable[[], None]:
     """Like `call_later`, for a timeout that must not blame a member for our own delay. A pause of
     this process or of its loop uses up only one tick, and the loop reads its sockets in each."""
+    cancel: Callable[[], None]
 
     def tick(left: int) -> None:
         nonlocal cancel
