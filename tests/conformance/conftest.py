@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from .capabilities.trial import TESTS as ROWS
-from .drivers import DRIVERS, EMPTY
+from .drivers import DRIVERS, EMPTY, Driver
 from .planted import BUGS
 from .rules.rig import OPT_IN
 from .rules.rig import TESTS as RULES
@@ -58,6 +58,16 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             raise pytest.UsageError(f"--{option} matches none of these tests; nothing was run")
 
 
+@pytest.fixture
+def figures(driver: Driver, capsys: pytest.CaptureFixture[str]) -> Iterator[list[str]]:
+    """Lines that are printed after the test, also if it has failed."""
+    lines: list[str] = []
+    yield lines
+    with capsys.disabled():
+        for line in lines:
+            print(f"\n{driver.name}: {line}")
+
+
 @pytest.fixture(scope="module")
 def starting() -> asyncio.Lock:
     """Drivers start one at a time, because a start needs much CPU time."""
@@ -66,7 +76,7 @@ def starting() -> asyncio.Lock:
 
 @pytest.fixture(scope="module")
 def starting_few() -> asyncio.Semaphore:
-    """In the tests of the contract, two drivers start at a time."""
+    """Two drivers start at a time."""
     return asyncio.Semaphore(2)
 
 

@@ -14,7 +14,12 @@ from .client import start_client
 from .drivers import DRIVERS, EMPTY, Driver
 from .servers import Servers
 
-pytestmark = pytest.mark.parametrize("test", TESTS)
+CASES = [
+    driver.case(test, marks=[])
+    for driver in DRIVERS
+    for test in TESTS
+    if driver.name not in test.except_for
+]
 
 #: If all tests started at once, calls would exceed their request timeout on a slow machine.
 HEAD_START_SECONDS = 0.5
@@ -66,13 +71,13 @@ def bench(loop: Loop, servers: Servers, starting_few: asyncio.Semaphore) -> Iter
 
 
 @overlap()
-@pytest.mark.parametrize("driver", [driver.case(marks=[]) for driver in DRIVERS])
+@pytest.mark.parametrize(("driver", "test"), CASES)
 async def test_row(bench: Bench, driver: Driver, test: rows.Test) -> None:
     await bench.perform(driver, test)
 
 
 @overlap()
-@pytest.mark.parametrize("driver", [EMPTY.case()])
+@pytest.mark.parametrize(("driver", "test"), [EMPTY.case(test) for test in TESTS])
 async def test_row_rejects_an_empty_driver(bench: Bench, driver: Driver, test: rows.Test) -> None:
     with pytest.raises(Unsupported):
         await bench.perform(driver, test)

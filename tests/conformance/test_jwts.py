@@ -9,10 +9,9 @@ import base64
 import contextlib
 import json
 import math
-import os
+import re
 import secrets
 import shutil
-import signal
 import time
 from collections.abc import AsyncIterator, Iterator
 from http import HTTPStatus
@@ -20,11 +19,12 @@ from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from rig import Relay, Tenure, eventually
-from rig.overlap import overlap, reporting
+from rig import Tenure, eventually
+from rig.overlap import overlap
 from rig.process import new_folder
 
-from .client import Client, start_client, success
+from .case import Case, paused, start_case
+from .client import Client, success
 from .drivers import DRIVERS, Driver
 from .servers import POLL_SECONDS, Api
 
@@ -112,7 +112,9 @@ class Site:
 
     def __init__(self, stack: contextlib.ExitStack) -> None:
         folder = new_folder(stack)
-        apps = [f"{driver.name}{suffix}" for driver in DRIVERS for suffix in ("", "-sources")]
+        apps = [
+            f"{driver.name}{suffix}" for driver in DRIVERS for suffix in ("", "-sources", "-loss")
+        ]
         #: By the name of their app. The tests that change no key share `fixed`.
         self.issuers = {app: Issuer(folder, app) for app in [*apps, "fixed"]}
         bindings = ", ".join(issuer.binding for issuer in self.issuers.values())
@@ -129,39 +131,11 @@ def site() -> Iterator[Site]:
         yield Site(stack)
 
 
-class Case:
-    """The drivers and files of one test."""
-
-    def __init__(self, site: Site, driver: Driver, stack: contextlib.AsyncExitStack) -> None:
-        self._site = site
-        self._driver = driver
-        self.stack = stack
-        self.folder = new_folder(stack.enter_context(contextlib.ExitStack()))
-        self.log: list[str] = []
-
-    async def new_client(self, url: str, **variables: str) -> Client:
-        variables = {"TENURE_CA": str(self._site.tenure.ca), **variables}
-        started = start_client(self._driver.command, [url], self.log.append, **variables)
-        async with self._site.starting:
-            return await self.stack.enter_async_context(started)
-
-
 @contextlib.asynccontextmanager
 async def start(site: Site, driver: Driver) -> AsyncIterator[Case]:
-    async with contextlib.AsyncExitStack() as stack:
-        case = Case(site, driver, stack)
-        with reporting(lambda: case.log):
-            async with asyncio.timeout(TIME_LIMIT_SECONDS):
-                yield case
-
-
-@contextlib.contextmanager
-def paused(replicas: dict[str, Client]) -> Iterator[None]:
-    for replica in replicas.values():
-        os.kill(replica.pid, signal.SIGSTOP)
-    yield
-    for replica in replicas.values():
-        os.kill(replica.pid, signal.SIGCONT)
+    async with start_case(driver, site.starting, TIME_LIMIT_SECONDS) as case:
+        case.variables["TENURE_CA"] = str(site.tenure.ca)
+        yield case
 
 
 @contextlib.asynccontextmanager
@@ -258,7 +232,7 @@ async def test_rotations_disrupt_nothing(site: Site, driver: Driver) -> None:
             # Paused replicas cannot switch early. The members cut them off, the event happens in
             # their absence, and they return with a key that is new to the members.
             await sleep_until(volume.expiry - 2)
-            with paused(replicas):
+            with paused(*(replica.pid for replica in replicas.values())):
                 issuer.change_key()
                 await rotate(watched[2], TIME_LIMIT_SECONDS)
 
@@ -277,6 +251,26 @@ async def test_every_source_accepts_a_jwt(site: Site, driver: Driver) -> None:
         for variable, value in sources.items():
             client = await case.new_client(url, **{variable: value})
             await client.take(name=f"{app}/{variable}")
+            # A JWT in a variable cannot be replaced, so the client must advise a file.
+            advice = [line for line in client.logged if "TENURE_TOKEN_FILE" in line]
+            assert len(advice) == (1 if value == jwt else 0), variable
+            assert "eyJ" not in "".join(client.logged)
+
+
+@overlap()
+async def test_loss_after_an_expiry_names_the_refusal(site: Site, driver: Driver) -> None:
+    name = f"{driver.name}-loss"
+    async with start(site, driver) as case:
+        volume = Volume(case.folder, site.issuers[name])
+        refresh = asyncio.create_task(volume.keep_fresh())
+        case.stack.callback(refresh.cancel)
+        client = await case.new_client(site.urls["leader"], TENURE_TOKEN_FILE=str(volume.file))
+        guard = await client.take(name=name, ttl_ms=TTL_MS)
+        refresh.cancel()
+        await client.lost(guard)
+        [loss] = await eventually(lambda: [line for line in client.logged if name in line], 20)
+        assert re.search("JWT.*expired", loss), loss
+        assert "suspend" not in loss
 
 
 @overlap(1)
@@ -297,8 +291,7 @@ async def test_only_a_complete_token_replaces_a_jwt(site: Site, driver: Driver) 
         file = case.folder / "token"
         file.touch(0o600)
         file.write_text(jwt)
-        relay = Relay()
-        case.stack.push_async_callback(relay.close)
+        relay = case.new_relay()
         member = site.tenure.members[0].address
         await relay.route(member)
         client = await case.new_client(f"https://{relay.address}", TENURE_TOKEN_FILE=str(file))

@@ -40,6 +40,9 @@ interface Request {
   to: string;
   after: string;
   slots: number;
+  count: number;
+  rounds: number;
+  cron: string;
   ms: number;
   ttl_ms: number;
   period_ms: number;
@@ -48,6 +51,7 @@ interface Request {
   cooldown_ms?: number;
   linger_ms?: number;
   stop_margin_ms?: number;
+  restart_after_ms?: number;
   key: string;
   each?: Unit;
   remember_ms?: number;
@@ -65,7 +69,7 @@ const releases = new Map<number, Release>();
 const failures = new Map<number, () => Promise<unknown>>();
 const elections = new Map<number, Election>();
 const shutdowns = new Map<number, AbortController>();
-const WORK_FAILED = new Error("the work has failed");
+const WORK_FAILED = new Error("the work has failed, as requested");
 const STOPPED = new Error("the caller has cancelled the call");
 
 type Release = (cooldownMs?: number) => Promise<unknown>;
@@ -145,14 +149,34 @@ function startJob(request: Request, options: LeaseOptions): Promise<object> {
   });
 }
 
+function start({ id, fail }: Request, lease: Lease): void {
+  emit(id, { started: String(lease.token) });
+  if (fail) throw WORK_FAILED;
+}
+
+async function work(request: Request, lease: Lease): Promise<void> {
+  start(request, lease);
+  await linger(request, lease);
+}
+
+/** Runs `count` workers at once, each with its own lease, and reports how each one ends. */
+async function fanOut(request: Request, worker: (name: string) => Promise<void>): Promise<object> {
+  const names = Array.from({ length: request.count }, (_, index) => `${request.name}/${index}`);
+  const workers = names.map((name) =>
+    worker(name).then(
+      () => emit(request.id, { finished: name }),
+      (error: unknown) => emit(request.id, { failed: String(error) }),
+    ),
+  );
+  await Promise.all(workers);
+  return {};
+}
+
 async function lead(request: Request, election: Election): Promise<object> {
-  const { id, holder, value } = request;
+  const { holder, value, restart_after_ms: restartAfterMs } = request;
   const options = { holder, value, ttlMs: request.ttl_ms, ...stopOptions(request) };
-  await election.lead(options, async (lease) => {
-    emit(id, { started: String(lease.token) });
-    if (request.fail) throw WORK_FAILED;
-    await linger(request, lease);
-  });
+  const restart = restartAfterMs === undefined ? {} : { restartAfterMs };
+  await election.lead({ ...options, ...restart }, (lease) => work(request, lease));
   return {};
 }
 
@@ -199,6 +223,20 @@ async function handle(request: Request): Promise<object> {
         id,
         await client.lock(name, { ...options, ...stopOptions(request), slots, value }),
       );
+    }
+    case "with_lock":
+      await client.withLock(name, { ...options, slots: request.slots }, (held) =>
+        work(request, held),
+      );
+      return {};
+    case "cycles":
+      return fanOut(request, async (one) => {
+        for (let round = 0; round < request.rounds; round++)
+          await client.withLock(one, options, () => undefined);
+      });
+    case "schedules": {
+      const schedule = { cron: request.cron, zone: "UTC", ttlMs: request.ttl_ms };
+      return fanOut(request, (one) => client.schedule(one, schedule, (run) => start(request, run)));
     }
     case "once":
     case "occurrence":

@@ -25,6 +25,7 @@ Fields = dict[str, Any]
 IS_SYNC = "--sync" in sys.argv
 METHODS = {"claim": "claim", "acquire": "hold", "slot": "hold", "once": "once", "all": "hold_all"}
 JOBS = ("once", "occurrence")
+LEAD_OPTIONS = ("stop_margin", "restart_after")
 DURATIONS = {
     "ttl_ms": "ttl",
     "timeout_ms": "timeout",
@@ -32,6 +33,7 @@ DURATIONS = {
     "cooldown_ms": "cooldown",
     "remember_ms": "remember",
     "stop_margin_ms": "stop_margin",
+    "restart_after_ms": "restart_after",
 }
 
 _output = threading.Lock()
@@ -39,6 +41,9 @@ _output = threading.Lock()
 
 class WorkError(Exception):
     """The failure of the work that `fail` asks for."""
+
+    def __init__(self) -> None:
+        super().__init__("the work has failed, as requested")
 
 
 def write(line: Fields) -> None:
@@ -172,6 +177,69 @@ class LockCall:
             await call(self._outer.run, lambda: self._guards.append(hold()))
 
 
+async def with_lock(session: Any, request: Fields) -> None:
+    hold = functools.partial(session.hold, request["name"], **options_of(request))
+
+    def run_blocking() -> None:
+        with hold() as guard:
+            guard.run(work_of(request), guard)
+
+    if IS_SYNC:
+        await call(run_blocking)
+    else:
+        async with hold() as guard:
+            await guard.run(work_of(request), guard)
+
+
+async def cycle(session: Any, request: Fields, name: str, start: threading.Barrier) -> None:
+    options = options_of(request)
+
+    def cycle_blocking() -> None:
+        start.wait()
+        for _ in range(request["rounds"]):
+            with session.hold(name, **options):
+                pass
+
+    if IS_SYNC:
+        await call(cycle_blocking)
+    else:
+        for _ in range(request["rounds"]):
+            async with session.hold(name, **options):
+                pass
+
+
+async def schedule(session: Any, request: Fields, name: str) -> None:
+    def blocking_job(guard: Any) -> None:
+        write({"event": request["id"], "started": str(guard.token)})
+        if request.get("fail"):
+            raise WorkError
+
+    async def job(guard: tenure.Guard) -> None:
+        blocking_job(guard)
+
+    options = options_of(request) | {"cron": request["cron"], "zone": "UTC"}
+    await call(session.schedule, name, blocking_job if IS_SYNC else job, **options)
+
+
+async def fan_out(session: Any, request: Fields) -> None:
+    """Runs `count` workers at once, each with its own lease, and reports how each one ends."""
+    # Threads start so slowly that the first would finish before the last exists.
+    start = threading.Barrier(request["count"])
+
+    async def run(name: str) -> None:
+        try:
+            if request["op"] == "cycles":
+                await cycle(session, request, name, start)
+            else:
+                await schedule(session, request, name)
+        except tenure.TenureError as error:
+            write({"event": request["id"], "failed": repr(error)})
+        else:
+            write({"event": request["id"], "finished": name})
+
+    await asyncio.gather(*(run(f"{request['name']}/{index}") for index in range(request["count"])))
+
+
 def testing() -> Any:
     """The kit may import pytest, which would slow down every driver's start."""
     return importlib.import_module("tenure.testing")
@@ -268,6 +336,10 @@ class Driver:
                 await call(session.revoke, name, int(request["token"]), **options_of(request))
             case "campaign" | "leader" | "observe" | "lead":
                 return await self.elect(request)
+            case "with_lock":
+                await with_lock(session, request)
+            case "cycles" | "schedules":
+                await fan_out(session, request)
             case "close":
                 await call(session.close)
             case "kit":
@@ -287,7 +359,7 @@ class Driver:
 
     async def elect(self, request: Fields) -> Fields:
         options = options_of(request)
-        margin = {"stop_margin": options.pop("stop_margin")} if "stop_margin" in options else {}
+        lead_options = {name: options.pop(name) for name in LEAD_OPTIONS if name in options}
         election: Any = self.session.election(request["name"], **options)
         self.elections[request["id"]] = election
         match request["op"]:
@@ -302,7 +374,7 @@ class Driver:
                 while True:
                     leader = await call(next if IS_SYNC else anext, leaders)
                     write({"event": request["id"], "leader": described(leader)})
-        await call(election.lead, work_of(request), **margin)
+        await call(election.lead, work_of(request), **lead_options)
         return {}
 
     async def use(self, request: Fields) -> Fields:

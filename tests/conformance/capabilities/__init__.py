@@ -2,12 +2,15 @@
 
 from . import (
     access,
+    callbacks,
     clusters,
     credentials,
     direct,
     downtime,
     election,
+    endpoints,
     environment,
+    failures,
     health,
     interruptions,
     isolation,
@@ -20,12 +23,15 @@ from . import (
 
 __all__ = [
     "access",
+    "callbacks",
     "clusters",
     "credentials",
     "direct",
     "downtime",
     "election",
+    "endpoints",
     "environment",
+    "failures",
     "health",
     "interruptions",
     "isolation",

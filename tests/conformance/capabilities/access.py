@@ -146,8 +146,8 @@ async def access_file_is_followed_only_while_valid(trial: Trial) -> None:
     await relay.route(trial.secured.address)
     file = write(trial, revoked | {"endpoints": [f"https://{relay.address}"]})
     client = await trial.new_client(TENURE_ACCESS_FILE=str(file), DRIVER_OPEN="1")
-    # The client must adopt this token and this CA, but keep its endpoints.
-    write(trial, await new_fields(trial) | {"endpoints": [trial.home.endpoint]})
+    # The client must adopt this token and this CA.
+    write(trial, await new_fields(trial) | {"endpoints": [f"https://{relay.address}"]})
     guard = await client.take("acquire")
     assert await trial.secured.held(trial.name, "prod")
     for content in (revoked | {"namespace": "other"}, revoked | {"endpoints": []}, "{", None):

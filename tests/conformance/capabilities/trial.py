@@ -9,7 +9,7 @@ an expiry, a test uses a ttl far above its own time limit.
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -188,6 +188,8 @@ class Test:
     #: The first cell of a row in docs/reference/clients.md.
     row: str
     body: Body
+    #: The clients to which the test does not apply.
+    except_for: Sequence[str] = ()
 
     @property
     def name(self) -> str:
@@ -196,7 +198,7 @@ class Test:
     @contextlib.asynccontextmanager
     async def trial(self, subject: Subject, servers: Servers) -> AsyncIterator[Trial]:
         async with contextlib.AsyncExitStack() as stack:
-            trial = Trial(f"{subject.name}-{TESTS.index(self):02}", subject, servers, stack)
+            trial = Trial(f"{subject.name}-{TESTS.index(self):03}", subject, servers, stack)
             with reporting(trial.transcript):
                 yield trial
 
@@ -218,11 +220,11 @@ class Test:
 TESTS: list[Test] = []
 
 
-def row(title: str) -> Callable[[Body], Body]:
+def row(title: str, except_for: Sequence[str] = ()) -> Callable[[Body], Body]:
     """Registers a test of a row."""
 
     def register(body: Body) -> Body:
-        TESTS.append(Test(title, body))
+        TESTS.append(Test(title, body, except_for))
         return body
 
     return register

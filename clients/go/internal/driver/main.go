@@ -21,12 +21,15 @@ import (
 type request struct {
 	ID, Guard, Call, Slots           int
 	Op, Name, To, Prefix, Value, Why string
+	Count, Rounds                    int
+	Cron                             string
 	Holder                           *string
 	Now, Fail                        bool
 	After, Token                     uint64         `json:",string"`
 	Cooldown                         tenure.Millis  `json:"cooldown_ms"`
 	Linger                           *tenure.Millis `json:"linger_ms"`
 	StopMargin                       int64          `json:"stop_margin_ms"`
+	RestartAfter                     *tenure.Millis `json:"restart_after_ms"`
 	Names                            []string
 	Ms                               tenure.Millis
 	TTL                              tenure.Millis  `json:"ttl_ms"`
@@ -121,6 +124,9 @@ func (r request) options() []tenure.Option {
 	if r.StopMargin != 0 {
 		opts = append(opts, tenure.WithStopMargin(time.Duration(r.StopMargin)*time.Millisecond))
 	}
+	if r.RestartAfter != nil {
+		opts = append(opts, tenure.WithRestartAfter(r.RestartAfter.Duration()))
+	}
 	return opts
 }
 
@@ -141,6 +147,12 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return keep(d.client.Lock(ctx, r.Name, opts...))
 	case "slot":
 		return keep(d.client.Lock(ctx, r.Name, append(opts, tenure.WithSlots(r.Slots))...))
+	case "with_lock":
+		return d.withLock(ctx, r, opts)
+	case "cycles":
+		return d.cycles(ctx, r), nil
+	case "schedules":
+		return d.schedules(ctx, r), nil
 	case "once":
 		return d.once(ctx, r, opts)
 	case "occurrence":
@@ -207,6 +219,13 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 func (d *driver) keep(r request, g guard) response {
 	d.guards.Store(r.ID, g)
 	return response{"token": fmt.Sprint(g.lease.Token()), "slot": g.lease.Slot()}
+}
+
+func (d *driver) withLock(ctx context.Context, r request, opts []tenure.Option) (response, error) {
+	if r.Slots != 0 {
+		opts = append(opts, tenure.WithSlots(r.Slots))
+	}
+	return response{}, d.client.Do(ctx, r.Name, r.work, opts...)
 }
 
 func (d *driver) all(ctx context.Context, r request, opts []tenure.Option) (response, error) {

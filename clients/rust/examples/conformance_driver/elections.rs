@@ -55,6 +55,9 @@ impl Driver {
         if let Some(ttl) = duration(&request["ttl_ms"]) {
             election = election.ttl(ttl);
         }
+        if let Some(pause) = duration(&request["restart_after_ms"]) {
+            election = election.restart_after(pause);
+        }
         if let Some(holder) = request["holder"].as_str() {
             election = election.holder(holder);
         }

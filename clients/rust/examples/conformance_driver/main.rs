@@ -4,6 +4,7 @@
 
 mod elections;
 mod lingering;
+mod load;
 mod occurrences;
 mod protocol;
 
@@ -109,6 +110,7 @@ impl Driver {
                 self.kits.lock().unwrap().push(server);
                 Ok(response)
             }
+            "cycles" | "schedules" => self.fan_out(request).await,
             "lead" => self.lead(request).await,
             "occurrence" => self.occurrence(request).await,
             "occurrence_key" => occurrences::key(request),

@@ -15,7 +15,7 @@ pub(crate) enum Failure {
     Done(Problem),
     #[error("the job was interrupted")]
     Interrupted,
-    #[error("the work failed")]
+    #[error("the work has failed, as requested")]
     Work,
     #[error("unknown operation")]
     Unsupported,

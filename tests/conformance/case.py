@@ -1,0 +1,72 @@
+"""A test that has its own drivers, and often its own cluster."""
+
+import asyncio
+import contextlib
+import os
+import signal
+from collections.abc import AsyncIterator, Iterator
+from typing import Any
+
+from rig import Relay, Tenure, new_folder
+from rig.overlap import reporting
+
+from .client import Client, start_client
+from .drivers import Driver
+
+#: A case also waits while the others start their clusters and drivers.
+TIME_LIMIT_SECONDS = 300
+REPORTED_LINES = 60
+
+
+class Case:
+    """Everything that a case starts ends with it."""
+
+    def __init__(
+        self, driver: Driver, stack: contextlib.AsyncExitStack, starting: asyncio.Semaphore
+    ) -> None:
+        self._driver = driver
+        self._starting = starting
+        self.stack = stack
+        self.folder = new_folder(stack.enter_context(contextlib.ExitStack()))
+        #: Each driver gets these environment variables.
+        self.variables: dict[str, str] = {}
+        #: The messages of the drivers.
+        self.log: list[str] = []
+
+    async def new_client(self, *endpoints: str, **variables: str) -> Client:
+        variables = self.variables | variables
+        started = start_client(self._driver.command, list(endpoints), self.log.append, **variables)
+        async with self._starting:
+            return await self.stack.enter_async_context(started)
+
+    async def new_cluster(self, size: int = 1, **options: Any) -> Tenure:
+        stack = self.stack.enter_context(contextlib.ExitStack())
+        async with self._starting:
+            return await asyncio.to_thread(Tenure, stack, size, **options)
+
+    def new_relay(self) -> Relay:
+        relay = Relay()
+        self.stack.push_async_callback(relay.close)
+        return relay
+
+
+@contextlib.asynccontextmanager
+async def start_case(
+    driver: Driver, starting: asyncio.Semaphore, seconds: float = TIME_LIMIT_SECONDS
+) -> AsyncIterator[Case]:
+    async with contextlib.AsyncExitStack() as stack:
+        case = Case(driver, stack, starting)
+        with reporting(lambda: case.log[-REPORTED_LINES:]):
+            async with asyncio.timeout(seconds):
+                yield case
+
+
+@contextlib.contextmanager
+def paused(*pids: int) -> Iterator[None]:
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)

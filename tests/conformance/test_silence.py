@@ -1,0 +1,179 @@
+"""Tests the clients while one of three members accepts connections, but answers nothing.
+
+A client reaches each member through a relay, so that the test can choose its first member.
+"""
+
+import asyncio
+import contextlib
+import time
+from collections.abc import AsyncIterator, Iterator, Sequence
+
+import pytest
+from rig import Member, Relay, Tenure, eventually
+from rig.overlap import Loop, overlap
+
+from .case import Case, paused, start_case
+from .client import DIRECT_TTL_MS, Client, success
+from .drivers import DRIVERS, Driver
+from .servers import Api
+
+pytestmark = pytest.mark.parametrize("driver", [driver.case() for driver in DRIVERS])
+
+#: A client probes after 0.5 s, and leaves the member 2 s later.
+PROMISED_SECONDS = 4
+#: For a busy machine. A client that does not probe needs more than 20 s.
+TOLERATED_SECONDS = 18
+
+
+@pytest.fixture(scope="module")
+def shared() -> Iterator[Tenure]:
+    """For the tests that silence only a relay."""
+    with contextlib.ExitStack() as stack:
+        yield Tenure(stack, 3)
+
+
+async def connect(case: Case, members: Sequence[Member], name: str) -> tuple[Client, list[Relay]]:
+    """Starts a client that uses the first member, and knows the others."""
+    relays = [case.new_relay() for _ in members]
+    await relays[0].route(members[0].address)
+    client = await case.new_client(*(relay.address for relay in relays))
+    await client.release(await client.take("acquire", name=name))
+    for relay, member in zip(relays[1:], members[1:], strict=True):
+        await relay.route(member.address)
+    return client, relays
+
+
+def mentions(client: Client, relay: Relay) -> list[str]:
+    return [line for line in client.logged if relay.address in line]
+
+
+def bytes_sent(relays: Sequence[Relay]) -> int:
+    connections = [connection for relay in relays for connection in relay.connections]
+    return sum(len(chunk) for connection in connections for chunk in connection.sent)
+
+
+async def time_free_lock(driver: Driver, starting: asyncio.Semaphore, role: str) -> float:
+    """Stops the client's member, and returns the seconds that a free lock then takes."""
+    async with start_case(driver, starting) as case:
+        tenure = await case.new_cluster(3)
+        silent = await asyncio.to_thread(tenure.leader if role == "leader" else tenure.follower)
+        others = [member for member in tenure.members if member is not silent]
+        client, _ = await connect(case, [silent, *others], "first")
+        with paused(silent.pid):
+            began = time.monotonic()
+            guard = await client.take("acquire", name="free", ttl_ms=DIRECT_TTL_MS)
+            seconds = time.monotonic() - began
+            assert (await Api(others[0].url).held("free"))["token"] == guard.token
+        return seconds
+
+
+@overlap(2)
+async def test_free_lock_leaves_a_silent_leader(
+    driver: Driver, starting_few: asyncio.Semaphore
+) -> None:
+    assert await time_free_lock(driver, starting_few, "leader") < TOLERATED_SECONDS
+
+
+@overlap()
+async def test_short_timeouts_leave_a_silent_member(
+    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure
+) -> None:
+    name = f"{driver.name}/short"
+    async with start_case(driver, starting_few) as case:
+        client, relays = await connect(case, shared.members, name)
+        relays[0].silence()
+        began = time.monotonic()
+        failures = 0
+        while "error" in await client.ask("acquire", name=f"{name}/{failures}", timeout_ms=1_000):
+            failures += 1
+            assert time.monotonic() - began < TOLERATED_SECONDS, f"{failures} calls have failed"
+        await eventually(lambda: mentions(client, relays[0]), TOLERATED_SECONDS)
+
+
+@overlap()
+async def test_many_calls_leave_a_silent_member_with_one_warning(
+    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure
+) -> None:
+    name = f"{driver.name}/many"
+    async with start_case(driver, starting_few) as case:
+        client, relays = await connect(case, shared.members, name)
+        relays[0].silence()
+        calls = [client.ask("acquire", name=f"{name}/{number}") for number in range(8)]
+        calls.append(client.ask("slot", name=f"{name}/pool", slots=2))
+        async with asyncio.timeout(TOLERATED_SECONDS):
+            for call in calls:
+                success(await call)
+        assert len(await eventually(lambda: mentions(client, relays[0]))) == 1
+
+
+@contextlib.asynccontextmanager
+async def ahead_of_a_rival(api: Api, name: str) -> AsyncIterator[None]:
+    """Queues a rival behind the client. After the block, the client must get the lease first."""
+    await api.await_waiters(name, 1)
+    claim = {"holder": "rival", "instance": "2", "seq": "1", "timeout_ms": 300_000}
+    rival = asyncio.create_task(api.ask("acquire", name=name, **claim))
+    try:
+        await api.await_waiters(name, 2)
+        yield
+        await api.await_waiters(name, 2)
+        await api.ask("release", name=name, token=(await api.held(name))["token"])
+        assert (await eventually(lambda: api.held(name)))["holder"] == "a"
+    finally:
+        rival.cancel()
+
+
+@overlap()
+async def test_waiter_takes_its_place_to_another_member(
+    driver: Driver, starting_few: asyncio.Semaphore
+) -> None:
+    async with start_case(driver, starting_few) as case:
+        # An election would lose the queue, so both relays lead to the only member.
+        [member] = (await case.new_cluster()).members
+        api = Api(member.url)
+        client, relays = await connect(case, [member, member], "job")
+        await api.occupy("job")
+        acquire_is_sent = relays[0].delay_next()
+        waiter = client.ask("acquire")
+        await acquire_is_sent
+        await asyncio.wait_for(relays[0].delay_next(), TOLERATED_SECONDS)  # This is the probe.
+        relays[0].silence()
+        async with ahead_of_a_rival(api, "job"):
+            await eventually(lambda: mentions(client, relays[0]), TOLERATED_SECONDS)
+            await relays[0].route(None)  # The old connection must not keep the place.
+            success(await client.send("get", name="job"))
+        success(await waiter)
+
+
+@pytest.mark.exclusive
+@overlap()
+@pytest.mark.parametrize("pause_seconds", [0, 3], ids=["running", "paused"])
+async def test_waiter_stays_quietly_at_a_healthy_member(
+    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure, pause_seconds: int
+) -> None:
+    name = f"{driver.name}/healthy-{pause_seconds}"
+    api = Api(shared.members[0].url)
+    async with start_case(driver, starting_few) as case:
+        client, relays = await connect(case, shared.members, name)
+        await api.occupy(name)
+        acquire_is_sent = relays[0].delay_next()
+        waiter = client.ask("acquire", name=name)
+        await acquire_is_sent
+        await relays[0].delay_next()  # This is the probe. Its answer arrives during the pause.
+        with paused(client.pid):
+            await asyncio.sleep(pause_seconds)
+        async with ahead_of_a_rival(api, name):
+            await api.await_age(name, 6_000)
+            sent = bytes_sent(relays)
+            await api.await_age(name, 9_500)
+            assert bytes_sent(relays) == sent, "the waiter keeps probing"
+        success(await waiter)
+        assert bytes_sent(relays[1:]) == 0
+        assert not mentions(client, relays[0])
+
+
+@pytest.mark.exclusive
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_time_of_a_free_lock(driver: Driver, loop: Loop, figures: list[str], role: str) -> None:
+    seconds = loop.run(time_free_lock(driver, asyncio.Semaphore(), role))
+    figures.append(f"a free lock took {seconds:.2f} s with a silent {role}")
+    assert seconds <= PROMISED_SECONDS
