@@ -11,6 +11,9 @@ const REJOIN_MAX: Duration = Duration::from_millis(500);
 /// This many shortened pauses of a growing backoff last at least 5 s.
 pub(crate) const REJOIN_TRIES: u32 = 21;
 
+/// A tiny timeout must not open connections to all endpoints at once.
+const HEAD_START_MIN: Duration = Duration::from_millis(50);
+
 /// A seeded random number generator, so that a session can be replayed.
 #[derive(Clone, Debug)]
 pub(crate) struct Rng(u64);
@@ -51,6 +54,12 @@ pub(crate) fn pause(tries: u32, ttl: Option<Duration>, rng: &mut Rng) -> Duratio
 /// Shortens `pause` for an acquire, to a random time of at most 500 ms.
 pub(crate) fn rejoin_pause(pause: Duration, rng: &mut Rng) -> Duration {
     pause.min(REJOIN_MAX / 2 + rng.up_to(REJOIN_MAX / 2))
+}
+
+/// How long each of several endpoints is tried alone, so that the last one starts within `time`.
+pub(crate) fn head_start(time: Duration, endpoints: usize) -> Duration {
+    let others = u32::try_from(endpoints.saturating_sub(1)).unwrap_or(u32::MAX);
+    (time / others.max(1)).max(HEAD_START_MIN)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ pub(crate) struct Closing {
     is_requested: AtomicBool,
     /// The number of live [`Registration`]s.
     registered: AtomicUsize,
-    /// Notified when the request is made, and when a registration ends.
+    /// Notified when the request is made, and when the last registration ends after that.
     changed: Notify,
 }
 
@@ -68,7 +68,10 @@ impl Closing {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.0.registered.fetch_sub(1, Ordering::SeqCst);
-        self.0.changed.notify_waiters();
+        let is_last = self.0.registered.fetch_sub(1, Ordering::SeqCst) == 1;
+        // Every schedule waits on `changed`. The end of a job must not wake thousands of them.
+        if is_last && self.0.is_requested() {
+            self.0.changed.notify_waiters();
+        }
     }
 }

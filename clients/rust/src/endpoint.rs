@@ -5,8 +5,11 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::str::FromStr;
+use std::sync::Arc;
 
 use api::rules::Quoted;
+
+use crate::followed_file::FollowedFile;
 
 /// The default port of an endpoint.
 pub use api::PORT_DEFAULT;
@@ -24,13 +27,17 @@ pub struct Endpoint {
 }
 
 /// Where an endpoint came from. Comparisons ignore it.
-#[derive(Clone, Copy, Debug, Default, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Source {
     /// Whether it came from `TENURE_ENDPOINTS` or its default.
     pub(crate) is_environment: bool,
     /// For a server that tests share: the random number of this test's namespace.
     pub(crate) test: Option<u64>,
+    /// The access file that listed it.
+    pub(crate) file: Option<Arc<FollowedFile>>,
 }
+
+impl Eq for Source {}
 
 impl PartialEq for Source {
     fn eq(&self, _: &Source) -> bool {

@@ -38,6 +38,8 @@ impl Options {
     /// | `TENURE_TOKEN` | a bearer token; any other value is ignored |
     /// | `TENURE_ACCESS_FILE` | path of a file with the endpoints, the CA and a token; the variables above override it |
     ///
+    /// A running session follows the changes of the access file.
+    ///
     /// The first bearer token in this order is used. A token or key file that other users can read
     /// causes one warning.
     ///
@@ -117,7 +119,7 @@ impl Environment<'_> {
     fn options(&self) -> Result<Options, EnvError> {
         let access = self.access_file()?;
         let mut endpoints = match (self.text(ENDPOINTS), &access) {
-            (None, Some((path, file))) => Endpoint::parse_list(&file.endpoints.join(","))
+            (None, Some((path, file))) => Endpoint::of_access_file(path, &file.endpoints.join(","))
                 .map_err(|_| invalid(ACCESS_FILE, format!("{}: {MALFORMED_ENDPOINT}", path.display())))?,
             (list, _) => Endpoint::parse_list(list.as_deref().unwrap_or(api::ADDRESS_DEFAULT))
                 .map_err(|error| invalid(ENDPOINTS, error))?,
@@ -228,6 +230,9 @@ impl Environment<'_> {
             Some(path) if path.is_empty() => Err(invalid(name, "is empty: set it to a path, or unset it")),
             Some(path) if input::secret::is_in(&path.to_string_lossy()) => {
                 Err(invalid(name, "contains a secret instead of a path: write it to a file with mode 0600"))
+            }
+            Some(path) if input::path::is_content(Path::new(&path)) => {
+                Err(invalid(name, input::path::CONTENT))
             }
             path => Ok(path.map(PathBuf::from)),
         }

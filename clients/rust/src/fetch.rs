@@ -20,12 +20,12 @@ use crate::error::{ApiVersion, EndpointError, Error, Unavailable};
 use crate::resolver::Resolver;
 use crate::tls::{self, Tls};
 use crate::token::require_private;
-use crate::{Bearer, Endpoint, isolation};
+use crate::{Bearer, Endpoint, backoff, endpoint_file, isolation};
 
 /// The delay between two rounds through the endpoints.
 const PAUSE: Duration = Duration::from_millis(300);
-/// After this long without a response, the next endpoint is asked as well. The first request stays
-/// open, because its member may only be slow.
+/// After at most this long without a response, the next endpoint is asked as well. The first request
+/// stays open, because its member may only be slow.
 const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// The size limit for the body of an error response.
 const PROBLEM_BYTES_MAX: usize = 64 * 1024;
@@ -87,6 +87,9 @@ pub(crate) async fn download(
     // The timeout may cut the last round short. A member that answered before is not unreachable.
     let mut answered = None;
     loop {
+        let endpoints = endpoint_file::reload(endpoints).await;
+        // The last endpoint keeps most of the time, because its member may wait for the silent ones.
+        let hedge_after = HEDGE_AFTER.min(backoff::head_start(timeout / 5 * 2, endpoints.len()));
         let (mut tries, mut rejected) = (Vec::new(), Vec::new());
         let (mut untried, mut requests) = (endpoints.iter(), FuturesUnordered::new());
         loop {
@@ -100,7 +103,7 @@ pub(crate) async fn download(
                     )
                 });
             }
-            let Ok(finished) = tokio::time::timeout(HEDGE_AFTER, requests.next()).await else { continue };
+            let Ok(finished) = tokio::time::timeout(hedge_after, requests.next()).await else { continue };
             let Some((result, rejection)) = finished else { break };
             rejected.extend(rejection);
             match result {

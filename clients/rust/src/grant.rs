@@ -6,8 +6,8 @@ use std::time::Duration;
 use api::wire;
 
 use crate::machine::Instance;
-use crate::validity::Validity;
-use crate::{Clock, Instant};
+use crate::validity::{Label, Validity};
+use crate::{Clock, Instant, LossReason};
 
 /// A grant that this session has won. Clones share their state, so they all end together.
 ///
@@ -130,6 +130,25 @@ impl Grant {
     /// do so only while the program keeps this `Grant` or a clone.
     pub fn is_over(&self) -> bool {
         self.validity.is_over()
+    }
+
+    /// Why the automatic extends since the last successful one have failed, for people: a member's
+    /// error, or a failure to connect. `None` if they only had no response.
+    pub fn extend_failure(&self) -> Option<String> {
+        self.validity.extend_failure()
+    }
+
+    pub(crate) fn enable_log(&self) {
+        self.validity.enable_log(Label { lease: self.lease.clone(), token: self.token });
+    }
+
+    /// Ends the belief before a release. Work that has blocked the runtime may get here before the
+    /// session has noticed an expiry.
+    pub(crate) fn end_for_release(&self) {
+        if self.safe_until().is_some_and(|end| end <= self.clock.now()) {
+            self.validity.log_loss();
+        }
+        self.validity.end(LossReason::Released);
     }
 }
 

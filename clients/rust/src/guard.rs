@@ -237,7 +237,7 @@ impl Guard {
     /// Ends the belief, and releases the lease in the background.
     pub(crate) fn give_up(&self) {
         let gone = matches!(self.grant.validity.over(), Some(LossReason::Released | LossReason::Ended(_)));
-        self.grant.validity.end(LossReason::Released);
+        self.grant.end_for_release();
         if !gone {
             release_in_background(&self.session.shared, &self.grant);
         }

@@ -65,7 +65,9 @@ impl fmt::Display for LossReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self, self.end()) {
             (LossReason::Released, _) => f.write_str("released"),
-            (LossReason::Ended(_), Some(api::wire::End { why, reason: Some(reason), .. })) => {
+            (LossReason::Ended(_), Some(api::wire::End { why, reason: Some(reason), .. }))
+                if !reason.is_empty() =>
+            {
                 write!(f, "{why}: {reason}")
             }
             // A release by this session is `LossReason::Released`. This one came from an operator,
@@ -77,10 +79,12 @@ impl fmt::Display for LossReason {
             }
             (LossReason::Ended(_), Some(api::wire::End { why, .. })) => f.write_str(why),
             (LossReason::Ended(problem), None) => problem.fmt(f),
-            (LossReason::Revoked { reason: Some(reason) }, _) => write!(f, "revoked: {reason}"),
-            (LossReason::Revoked { reason: None }, _) => f.write_str("revoked"),
+            (LossReason::Revoked { reason: Some(reason) }, _) if !reason.is_empty() => {
+                write!(f, "revoked: {reason}")
+            }
+            (LossReason::Revoked { .. }, _) => f.write_str("revoked"),
             (LossReason::Replaced { by }, _) => write!(f, "a later grant (token {by}) replaced it"),
-            (LossReason::Expired, _) => f.write_str("nothing was heard from the cluster in time"),
+            (LossReason::Expired, _) => f.write_str("no extend succeeded in time"),
         }
     }
 }
@@ -126,5 +130,6 @@ mod tests {
     fn revoke_without_a_reason_shows_none() {
         let why = End::Revoked(Some(String::new())).into();
         assert_eq!(Loss { token: 7, why }.to_string(), "token 7 is lost: revoked");
+        assert_eq!(LossReason::Revoked { reason: Some(String::new()) }.to_string(), "revoked");
     }
 }

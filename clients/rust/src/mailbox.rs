@@ -130,7 +130,7 @@ pub(crate) struct Mailbox {
     ops: AtomicU64,
     /// Whether the session's task has a connection to a member.
     pub(crate) is_linked: AtomicBool,
-    /// The cluster version in the last welcome, or 0 before the first.
+    /// The highest version that the cluster has reported, or 0 before the first welcome.
     pub(crate) cluster_version: AtomicU32,
     validities: Mutex<Validities>,
     /// The id of the cluster that the session belongs to, once it is known.
@@ -301,6 +301,7 @@ impl Mailbox {
     pub(crate) fn lapse(self: &Arc<Self>, token: u64) {
         let validities = &mut *self.validities();
         let Some(validity) = validities.current.remove(&token) else { return };
+        validity.log_loss();
         validities.lapsed.insert(token, Arc::downgrade(&validity));
         validity.lapse.get_or_init(|| Box::new(Lapse { mailbox: Arc::downgrade(self), token }));
         drop(validity);

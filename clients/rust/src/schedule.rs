@@ -4,6 +4,9 @@
 //!   ask ──nothing is due──▶ sleep ──▶ ask
 //!    └───▶ wait for the leases ──▶ work ──▶ record the end ──▶ ask
 //! ```
+//!
+//! Thousands of schedules may be due at once. If all took their first lease together, its extends
+//! would crowd out the rest. So a schedule needs a *turn* from its question until its start.
 
 #![allow(
     clippy::disallowed_types,
@@ -12,9 +15,11 @@
 
 use std::fmt::Display;
 use std::pin::{Pin, pin};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use api::wire::{Call, GetSchedule, Occurrence, Reply, SCHEDULES_CLUSTER_VERSION, SchedulePlan};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::millis;
@@ -26,6 +31,14 @@ use crate::{Acquire, Error, Job, JobEnd, Namespace, Once, OnceOptions, Session};
 
 /// The timeout of one request. The time in it must still be current when it arrives.
 const ASK_WITHIN: Duration = Duration::from_secs(10);
+
+/// How many schedules of a session have a turn at once. A member allows a session 64 reads.
+const TURNS: usize = 48;
+/// A turn ends after this much waiting for the leases, because another program may run the job.
+const TURN_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Dropping it admits the next schedule. The semaphore is never closed, so this is never `None`.
+type Turn<'a> = Option<SemaphorePermit<'a>>;
 
 /// A job with a schedule, from [`Session::schedule`].
 #[derive(Clone, Debug)]
@@ -50,6 +63,15 @@ pub struct ScheduledRun {
 
 fn wall_ms() -> u64 {
     millis(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
+}
+
+async fn in_turn<T>(turn: Turn<'_>, start: impl Future<Output = T>) -> T {
+    let mut start = pin!(start);
+    if let Ok(result) = tokio::time::timeout(TURN_TIMEOUT, &mut start).await {
+        return result;
+    }
+    drop(turn);
+    start.await
 }
 
 impl Session {
@@ -81,30 +103,43 @@ impl Session {
     /// Waits through any outage until an occurrence is due. Only for the `tenure` command.
     #[doc(hidden)]
     pub async fn next_due(&self, request: &mut GetSchedule) -> Result<(Occurrence, SchedulePlan), Error> {
+        self.next_turn(request).await.map(|(due, plan, _)| (due, plan))
+    }
+
+    async fn next_turn(
+        &self,
+        request: &mut GetSchedule,
+    ) -> Result<(Occurrence, SchedulePlan, Turn<'_>), Error> {
         loop {
-            let plan = self.plan(request).await?;
+            let (plan, turn) = self.plan(request).await?;
             for warning in &plan.warnings {
                 warn(warning);
             }
             request.after_ms = Some(plan.after_ms);
-            match plan.due.clone() {
-                Some(due) => return Ok((due, plan)),
-                None => tokio::time::sleep(Duration::from_millis(plan.wait_ms)).await,
+            if let Some(due) = plan.due.clone() {
+                return Ok((due, plan, turn));
             }
+            drop(turn);
+            tokio::time::sleep(Duration::from_millis(plan.wait_ms)).await;
         }
     }
 
-    async fn plan(&self, request: &GetSchedule) -> Result<SchedulePlan, Error> {
+    async fn plan(&self, request: &GetSchedule) -> Result<(SchedulePlan, Turn<'_>), Error> {
+        let turns = self.shared.schedule_turns.get_or_init(|| Box::new(Semaphore::new(TURNS)));
         let ask = || async {
-            self.check_cluster_version(CallMode::Waiting, SCHEDULES_CLUSTER_VERSION, Some(ASK_WITHIN))
-                .await?;
-            self.call(Call::Schedule(GetSchedule { now_ms: wall_ms(), ..request.clone() }), ASK_WITHIN).await
+            let turn = turns.acquire().await.ok();
+            if self.shared.mailbox.cluster_version.load(Ordering::Relaxed) < SCHEDULES_CLUSTER_VERSION {
+                self.check_cluster_version(CallMode::Waiting, SCHEDULES_CLUSTER_VERSION, Some(ASK_WITHIN))
+                    .await?;
+            }
+            let call = Call::Schedule(GetSchedule { now_ms: wall_ms(), ..request.clone() });
+            Ok((self.reply(CallMode::Waiting, call, Some(ASK_WITHIN)).await?, turn))
         };
         let mut retry = Retry::default();
         let mut has_warned = false;
         loop {
             let error = match ask().await {
-                Ok(Reply::Schedule(plan)) => return Ok(plan),
+                Ok((Reply::Schedule(plan), turn)) => return Ok((plan, turn)),
                 Ok(_) => return Err(crate::session::unexpected()),
                 Err(Error::Refused(problem)) if problem.code == api::wire::Code::Version => {
                     return Err(Error::Refused(problem));
@@ -206,7 +241,7 @@ impl Schedule {
         let margin = self.margin.unwrap_or(self.ttl / 5);
         StopMargin(margin).check(self.ttl)?;
         loop {
-            let (due, plan) = self.session.next_due(request).await?;
+            let (due, plan, turn) = self.session.next_turn(request).await?;
             let acquire = Acquire {
                 namespace: request.namespace.clone(),
                 name: request.name.clone(),
@@ -216,7 +251,7 @@ impl Schedule {
                 timeout: Some(Duration::from_millis(plan.timeout_ms)),
             };
             let options = self.options.stop_margin(margin).remember(Duration::from_millis(plan.remember_ms));
-            match self.session.once_in(Some(&plan), acquire, &due.key, options).await {
+            match in_turn(turn, self.session.once_in(Some(&plan), acquire, &due.key, options)).await {
                 Ok(Once::Due(job)) => return Ok((due, job)),
                 Ok(Once::Done(_)) => {}
                 Err(error) => {
@@ -237,8 +272,11 @@ impl Schedule {
     ) -> bool {
         // Tasks of the work must also stop if this future is dropped.
         let _cancel = run.cancellation.clone().drop_guard();
-        let mut work =
-            pin!(async { work.await.inspect_err(|error| self.log(&run.occurrence, error)).is_ok() });
+        let mut work = pin!(async {
+            work.await
+                .inspect_err(|error| self.log(&run.occurrence, format!("its work failed: {error}")))
+                .is_ok()
+        });
         let (has_succeeded, mut shuts_down) = tokio::select! {
             biased;
             () = &mut stop => (None, true),

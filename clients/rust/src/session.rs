@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use api::wire;
 use futures_util::FutureExt as _;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use crate::clock::millis;
 use crate::closing::Closing;
@@ -19,8 +19,8 @@ use crate::namespace_warning::warn_if_unexpected;
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, LossReason, Options, Step,
-    StepOutput, Unavailable, Unknown, isolation, public_instance,
+    Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, Options, Step, StepOutput,
+    Unavailable, Unknown, isolation, public_instance,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -48,6 +48,8 @@ pub(crate) struct SessionState {
     pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
     pub(crate) generated_holder: OnceLock<Box<str>>,
     pub(crate) closing: Arc<Closing>,
+    /// Limits how many schedules start at once. Most sessions have none.
+    pub(crate) schedule_turns: OnceLock<Box<Semaphore>>,
     /// The endpoints that a test must not reach by accident, or that name its namespace.
     pub(crate) implicit_endpoints: Box<[Endpoint]>,
 }
@@ -124,6 +126,9 @@ impl Session {
         if options.endpoints.is_empty() {
             return Err(Error::Unavailable(Unavailable::Unreachable(Vec::new())));
         }
+        if let Some(token) = &options.token {
+            token.warn_of_expiry();
+        }
         let mailbox = Arc::new(Mailbox::default());
         let instance = public_instance::draw();
         let deadline = options.deadline;
@@ -147,6 +152,7 @@ impl Session {
             credential_holder: OnceLock::new(),
             generated_holder: OnceLock::new(),
             closing: Arc::default(),
+            schedule_turns: OnceLock::new(),
             implicit_endpoints,
         };
         Session { shared: Arc::new(state), deadline, holder: None, is_direct: true }
@@ -212,7 +218,7 @@ impl Session {
     /// If the cluster refuses the cooldown, the session releases the lease without it, and then
     /// returns the refusal.
     pub async fn release_with_cooldown(&self, grant: &Grant, cooldown: Duration) -> Result<(), Error> {
-        grant.validity.end(LossReason::Released);
+        grant.end_for_release();
         let release = |cooldown_ms| {
             let call = wire::Release { cooldown_ms, ..grant.release_call(self.shared.instance) };
             self.ask(Request::Call(wire::Call::Release(call)), Some(self.deadline))
@@ -229,6 +235,7 @@ impl Session {
     /// Extends the grant automatically with its current ttl, until the session closes or the grant
     /// is no longer held. If a manual extend later restores the grant, call this again.
     pub fn keep(&self, grant: &Grant) {
+        grant.enable_log();
         let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
         self.shared.mailbox.post(Command::Keep {
             namespace,
@@ -254,30 +261,6 @@ impl Session {
             .zip(validities)
             .map(|(part, validity)| part.and_then(|done| self.stepped(done, validity)))
             .collect())
-    }
-
-    /// Sends any [`wire::Call`] except a watch.
-    ///
-    /// A claim or acquire without an instance gets one from the session, which then tracks
-    /// its grant. An extend or release without an instance requires an operator or app-admin.
-    /// `deadline` also limits how long an acquire waits.
-    ///
-    /// If one lease prevents a claim of several, the result is `Ok` with [`wire::Reply::Blocked`].
-    pub async fn call(&self, call: wire::Call, deadline: Duration) -> Result<wire::Reply, Error> {
-        if matches!(call, wire::Call::Watch(_)) {
-            let message = "a watch has more than one answer: use Session::watch";
-            return Err(Error::Refused(wire::Problem::new(wire::Code::BadRequest, message)));
-        }
-        let claims_all = matches!(call, wire::Call::ClaimAll(_));
-        Ok(match self.ask(Request::Call(call), Some(deadline)).await? {
-            Response::Reply(reply) => reply,
-            Response::Granted { grant, .. } => wire::Reply::Granted(grant),
-            Response::Bulk(parts) if claims_all => {
-                wire::Reply::Grants(parts.into_iter().map(part_grant).collect::<Result<_, _>>()?)
-            }
-            Response::Bulk(parts) => wire::Reply::Bulk(parts.into_iter().map(part_reply).collect()),
-            Response::Ready => return Err(unexpected()),
-        })
     }
 
     /// Closes the session without releasing its grants. Calls in flight fail as unavailable or
@@ -447,43 +430,9 @@ pub(crate) fn unexpected() -> Error {
     Error::Unknown(Unknown { unanswered: 1, last: None })
 }
 
-fn part_grant(part: Result<Response, Error>) -> Result<wire::Grant, Error> {
-    if let Response::Granted { grant, .. } = part? { Ok(grant) } else { Err(unexpected()) }
-}
-
-// Converts the result of a bulk step back to its wire format, for `Session::call`.
-fn part_reply(part: Result<Response, Error>) -> wire::Reply {
-    let unknown = |text: String| wire::Reply::Error(wire::Problem::new(wire::Code::Unknown, text));
-    match part {
-        Ok(Response::Granted { grant, .. }) => wire::Reply::Granted(grant),
-        Ok(Response::Reply(reply)) => reply,
-        Ok(Response::Ready | Response::Bulk(_)) => unknown("the response does not match the step".to_owned()),
-        Err(Error::Refused(problem) | Error::Unavailable(Unavailable::Answered(problem))) => {
-            wire::Reply::Error(problem)
-        }
-        // In the cluster, this session holds the lease until its release completes.
-        Err(Error::Unavailable(cause @ Unavailable::LetGo { token })) => wire::Reply::Error(wire::Problem {
-            token: Some(token),
-            by_you: Some(true),
-            ..wire::Problem::new(wire::Code::Held, cause.to_string())
-        }),
-        // The other causes end the whole call, and never one of its steps.
-        Err(Error::Unavailable(cause)) => unknown(cause.to_string()),
-        Err(Error::Unknown(doubt)) => unknown(doubt.to_string()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn pending_release_is_reported_as_held() {
-        let reply = part_reply(Err(Error::Unavailable(Unavailable::LetGo { token: 7 })));
-        let wire::Reply::Error(problem) = reply else { panic!("{reply:?}") };
-        assert_eq!((problem.code, problem.token, problem.by_you), (wire::Code::Held, Some(7), Some(true)));
-        assert!(problem.message.contains("token 7"), "{problem}");
-    }
 
     #[test]
     fn missing_clock_has_its_own_error() {

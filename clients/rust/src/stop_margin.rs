@@ -26,9 +26,14 @@ impl StopMargin {
         Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("stop_margin")))
     }
 
-    /// Whether the grant is within the margin, or no longer held.
+    /// Whether the grant is within the margin, or no longer held. The work must then stop, so this
+    /// is logged as a loss.
     pub(crate) fn is_reached(self, grant: &Grant) -> bool {
-        grant.remaining() <= self.0
+        let is_reached = grant.remaining() <= self.0;
+        if is_reached {
+            grant.validity.log_loss();
+        }
+        is_reached
     }
 
     /// Resolves when a margin other than zero is reached.

@@ -1,5 +1,7 @@
 //! The session's task. It passes messages between callers, the state machine and the sockets.
 
+mod endpoint_watch;
+mod reports;
 mod shutdown;
 mod token_watch;
 
@@ -14,6 +16,7 @@ use std::time::Duration;
 use api::wire;
 use tokio::sync::oneshot;
 
+use self::endpoint_watch::EndpointWatch;
 use self::shutdown::Shutdown;
 use self::token_watch::TokenWatch;
 use crate::alarm::Alarm;
@@ -37,6 +40,8 @@ pub(crate) struct Task {
     now: Instant,
     mailbox: Arc<Mailbox>,
     endpoints: Vec<Endpoint>,
+    /// `None` unless the endpoints come from an access file.
+    endpoint_watch: Option<Box<EndpointWatch>>,
     resolver: Resolver,
     credentials: Credentials,
     /// `None` unless the token comes from a file.
@@ -75,15 +80,16 @@ impl Task {
         clock: Arc<dyn Clock>,
         mailbox: Arc<Mailbox>,
     ) -> Task {
-        let endpoints = options.endpoints.iter().map(ToString::to_string).collect();
+        let endpoints = Endpoint::latest(&options.endpoints);
         let mut machine = Machine::new(Config {
-            endpoints,
+            endpoints: endpoints.iter().map(ToString::to_string).collect(),
             home_after: options.home_after,
             instance,
             seed: public_instance::draw(),
             // Always send a hello, because the reply identifies the cluster.
             agent: Some(options.agent.unwrap_or_default()),
         });
+        machine.avoid_silent_members();
         if let Some(cluster) = &binding.cluster {
             machine.belong_to(cluster);
         }
@@ -92,7 +98,8 @@ impl Task {
             clock,
             now: Instant::ZERO,
             mailbox,
-            endpoints: options.endpoints,
+            endpoints,
+            endpoint_watch: EndpointWatch::of(options.endpoints),
             resolver: Resolver::default(),
             token_watch: options.token.as_ref().and_then(TokenWatch::of),
             credentials: Credentials::new(options.tls, options.token),
@@ -234,6 +241,7 @@ impl Task {
             }
             _ => {}
         }
+        self.report_extend_failures(&input);
         let welcome = welcome_of(&input);
         let may_reject = welcome.is_some() || matches!(input, Input::Lost { .. });
         // One reading is a safe send time for all frames of this step, because they are sent after
@@ -254,7 +262,9 @@ impl Task {
         if let Some((_, cluster, version)) = &welcome
             && self.machine.cluster() == Some(cluster)
         {
-            self.mailbox.cluster_version.store(*version, Ordering::Relaxed);
+            self.mailbox
+                .cluster_version
+                .store(self.machine.cluster_version().max(*version), Ordering::Relaxed);
         }
         for effect in effects {
             self.carry_out(effect, cx);
@@ -272,30 +282,13 @@ impl Task {
         }
     }
 
-    fn report_connected(&self, link: LinkId) {
-        let transport = self.transports.iter().find(|transport| transport.id == link);
-        if let (Some(callback), Some(transport)) = (&self.on_link, transport) {
-            callback(ConnectionEvent::Reached { endpoint: &transport.endpoint.to_string() });
-        }
-    }
-
-    /// Publishes the session's cluster id, and reports endpoints of other clusters.
-    fn take_cluster(&mut self) {
-        if let Some(cluster) = self.machine.cluster() {
-            self.mailbox.set_cluster(cluster);
-        }
-        while let Some(foreign) = self.machine.take_foreign() {
-            tracing::warn!("{foreign}");
-            if let Some(callback) = &self.on_foreign {
-                callback(&foreign);
-            }
-        }
-    }
-
     fn carry_out(&mut self, effect: Effect, cx: &mut Context<'_>) {
         tracing::trace!(%effect);
         match effect {
             Effect::Open { link, endpoint } => {
+                if let Some(watch) = &mut self.endpoint_watch {
+                    watch.hurry(cx);
+                }
                 let endpoint = self.endpoints[endpoint].clone();
                 let credentials = self.credentials.clone();
                 let resolver = self.resolver.clone();
@@ -411,6 +404,7 @@ impl Future for Task {
         while !task.is_withdrawn() {
             task.read_commands(cx);
             task.watch_token(cx);
+            task.watch_endpoints(cx);
             while let Some(input) = task.inputs.pop_front() {
                 task.step(input, cx);
             }

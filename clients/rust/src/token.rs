@@ -4,13 +4,15 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use input::access::AccessFile;
-use input::secret::is_jwt;
+use input::secret::{is_jwt, jwt_expiry};
 
+use crate::followed_file::{FollowedFile, Format};
 use crate::secret_file;
-use crate::token_file::TokenFile;
+use crate::warning::{warn_in_library, warn_once};
 
 /// The prefix of every token that a cluster issues.
 pub const BEARER_START: &str = "tenure-token-";
@@ -29,7 +31,7 @@ const RELOAD_WAIT: Duration = Duration::from_millis(250);
 pub struct Bearer {
     text: Arc<str>,
     /// The file whose content replaces `text`.
-    file: Option<Arc<TokenFile>>,
+    file: Option<Arc<FollowedFile>>,
 }
 
 /// A string is not a bearer token. The error does not quote the string.
@@ -62,22 +64,52 @@ impl Bearer {
     /// users can change it.
     #[must_use]
     pub fn follow_file(self, path: impl AsRef<Path>) -> Bearer {
-        Bearer {
-            file: Some(TokenFile::new(
-                path.as_ref(),
-                self.text.clone(),
-                secret_file::read_again,
-                may_replace,
-            )),
-            ..self
-        }
+        self.follow(path.as_ref(), secret_file::read_again)
     }
 
     /// Like [`Bearer::follow_file`], for the token in an access file.
     #[must_use]
     pub fn follow_access_file(self, path: impl AsRef<Path>) -> Bearer {
-        let reader = |path: &Path| Ok(AccessFile::read(path)?.token);
-        Bearer { file: Some(TokenFile::new(path.as_ref(), self.text.clone(), reader, may_replace)), ..self }
+        self.follow(path.as_ref(), |path| Ok(AccessFile::read(path)?.token))
+    }
+
+    fn follow(self, path: &Path, read: fn(&Path) -> Result<String, String>) -> Bearer {
+        if input::path::is_content(path) {
+            warn_once(&format!("cannot follow the token's file: {}", input::path::CONTENT));
+            return self;
+        }
+        let format = Format { name: "token", read, check: check_replacement };
+        Bearer { file: Some(FollowedFile::new(path, self.text.clone(), format)), ..self }
+    }
+
+    /// The warning about a JWT that cannot be replaced. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub fn expiry_warning(&self) -> Option<String> {
+        let now = u64::try_from(chrono::Utc::now().timestamp()).unwrap_or_default();
+        let expiry = match self.final_expiry()?.checked_sub(now) {
+            Some(left) => format!("expires in {}", api::wire::Span(left.saturating_mul(1_000))),
+            None => "has expired".to_owned(),
+        };
+        Some(format!(
+            "the JWT {expiry}, and cannot be replaced while this program runs. Without a valid JWT, calls \
+             fail and leases are lost; keep a current JWT in a file, and name that in TENURE_TOKEN_FILE"
+        ))
+    }
+
+    /// Logs [`Bearer::expiry_warning`] once, however many sessions use the JWT.
+    pub(crate) fn warn_of_expiry(&self) {
+        static WARNED: AtomicU64 = AtomicU64::new(0);
+        if let Some(expiry) = self.final_expiry()
+            && WARNED.swap(expiry, Ordering::Relaxed) != expiry
+            && let Some(warning) = self.expiry_warning()
+        {
+            warn_in_library(&warning);
+        }
+    }
+
+    /// When a JWT without a file expires, in Unix seconds.
+    fn final_expiry(&self) -> Option<u64> {
+        if self.has_file() { None } else { jwt_expiry(&self.text) }
     }
 
     pub(crate) fn has_file(&self) -> bool {
@@ -89,10 +121,10 @@ impl Bearer {
         self.reload(Duration::ZERO, RELOAD_WAIT).await
     }
 
-    /// See [`TokenFile::token`].
+    /// See [`FollowedFile::reload`].
     pub(crate) async fn reload(&self, age_max: Duration, wait: Duration) -> Bearer {
         let Some(file) = &self.file else { return self.clone() };
-        Bearer { text: file.token(age_max, wait).await, file: self.file.clone() }
+        Bearer { text: file.reload(age_max, wait).await, file: self.file.clone() }
     }
 
     /// The value of `Authorization`.
@@ -102,12 +134,15 @@ impl Bearer {
 }
 
 /// The start of a half-written token parses too, so the length must be checked.
-fn may_replace(old: &str, new: &str) -> bool {
+fn check_replacement(old: &str, new: &str) -> Result<(), &'static str> {
     let is_cut = match new.rsplit_once('.') {
         Some((_, signature)) => signature.len() < SIGNATURE_BYTES_MIN,
         None => old.len() >= ISSUED_BYTES && new.len() < ISSUED_BYTES,
     };
-    !is_cut && Bearer::parse(new).is_ok()
+    if is_cut || Bearer::parse(new).is_err() {
+        return Err("it has no complete token; copy the new token again");
+    }
+    Ok(())
 }
 
 impl PartialEq for Bearer {

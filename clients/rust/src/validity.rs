@@ -7,10 +7,12 @@ use std::any::Any;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use api::rules::EscapedText;
 use tokio::sync::Notify;
 
 use crate::fork::{self, Origin};
 use crate::machine::Instance;
+use crate::warning::warn_in_library;
 use crate::{Clock, Instant, LossReason};
 
 #[derive(Debug)]
@@ -37,6 +39,18 @@ struct Reasons {
     extend_refusal: Option<LossReason>,
     /// Why the belief has ended permanently.
     over: Option<LossReason>,
+    /// Why the extends since the last successful one have failed.
+    extend_failure: Option<Box<str>>,
+    /// Set while the session keeps the grant for the program, and has not logged its loss.
+    unlogged: Option<Label>,
+}
+
+/// Identifies a grant in the log.
+#[derive(Debug)]
+pub(crate) struct Label {
+    /// The namespace and the name.
+    pub(crate) lease: Arc<(String, String)>,
+    pub(crate) token: u64,
 }
 
 const OVER: u64 = 0;
@@ -82,18 +96,63 @@ impl Validity {
         if before == Ok(UNCONFIRMED) {
             // Waiting tasks now have a deadline to sleep until.
             self.changed.notify_waiters();
+        } else if before.is_ok() {
+            self.reasons().extend_failure = None;
         }
+    }
+
+    pub(crate) fn set_extend_failure(&self, failure: String) {
+        self.reasons().extend_failure = Some(failure.into());
+    }
+
+    pub(crate) fn extend_failure(&self) -> Option<String> {
+        if self.origin.is_inherited() {
+            None
+        } else {
+            self.reasons().extend_failure.clone().map(String::from)
+        }
+    }
+
+    /// Logs the next loss or revoke of the grant.
+    pub(crate) fn enable_log(&self, label: Label) {
+        if !self.origin.is_inherited() {
+            self.reasons().unlogged = Some(label);
+        }
+    }
+
+    /// Logs why the program must stop using the grant, unless it has released the grant of its own
+    /// accord. Only the first call has an effect.
+    pub(crate) fn log_loss(&self) {
+        if self.origin.is_inherited() {
+            return;
+        }
+        let mut reasons = self.reasons();
+        let Some(Label { lease, token }) = reasons.unlogged.take() else { return };
+        let event = match (&reasons.over, &reasons.extend_refusal) {
+            (Some(LossReason::Released), None) => return,
+            (None | Some(LossReason::Released), Some(why)) => format!("is ending: {why}"),
+            (over, _) => format!("is lost: {}", over.as_ref().unwrap_or(&LossReason::Expired)),
+        };
+        let failure = reasons.extend_failure.as_ref().map(|failure| format!("; last failure: {failure}"));
+        drop(reasons);
+        let cause = event + &failure.unwrap_or_default();
+        warn_in_library(&format!("lease {:?} with token {token} {}", lease.1, EscapedText(&cause)));
     }
 
     /// Records why the grant can no longer be extended. Keeps the operator's reason, which a watch
     /// can report before an extend is refused.
     pub(crate) fn set_extend_refusal(&self, why: LossReason) {
         let mut reasons = self.reasons();
+        // The session reads the operator's reason after the refusal, and then calls this again.
+        let awaits_reason = reasons.extend_refusal.is_none() && why == LossReason::Revoked { reason: None };
         if why.reason().is_some() || reasons.extend_refusal.as_ref().and_then(LossReason::reason).is_none() {
             reasons.extend_refusal = Some(why);
         }
         drop(reasons);
         self.changed.notify_waiters();
+        if !awaits_reason {
+            self.log_loss();
+        }
     }
 
     /// Resolves when the grant can no longer be extended.
@@ -116,6 +175,7 @@ impl Validity {
         self.reasons().over.get_or_insert(why);
         self.until.store(OVER, Ordering::Release);
         self.changed.notify_waiters();
+        self.log_loss();
     }
 
     /// Ends the belief permanently if it has expired at `now`. A concurrent extend either comes
@@ -128,7 +188,9 @@ impl Validity {
         if ended.is_ok_and(|until| until != OVER) {
             let why = reasons.extend_refusal.clone().unwrap_or(LossReason::Expired);
             reasons.over.get_or_insert(why);
+            drop(reasons);
             self.changed.notify_waiters();
+            self.log_loss();
         }
     }
 

@@ -1,18 +1,42 @@
 //! Warnings that reach the user of any program.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use tracing::subscriber::NoSubscriber;
 
-/// The warnings that [`warn_once`] has logged.
-static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+/// When [`warn_at_most_every`] last logged each message.
+static LOGGED: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
+static IS_COMMAND: AtomicBool = AtomicBool::new(false);
+
+/// Turns off the warnings about lost leases and expiring JWTs. Only for the `tenure` command, which
+/// prints its own.
+#[doc(hidden)]
+pub fn leave_warnings_to_command() {
+    IS_COMMAND.store(true, Ordering::Relaxed);
+}
+
+/// Like [`warn`], except in the `tenure` command.
+pub(crate) fn warn_in_library(message: &str) {
+    if !IS_COMMAND.load(Ordering::Relaxed) {
+        warn(message);
+    }
+}
 
 /// Like [`warn`], unless this process has already logged the same message.
 pub(crate) fn warn_once(message: &str) {
-    let is_new = LOGGED.lock().unwrap_or_else(PoisonError::into_inner).insert(message.to_owned());
-    if is_new {
+    warn_at_most_every(Duration::MAX, message);
+}
+
+/// Like [`warn`], unless this process has logged the same message within `interval`.
+pub(crate) fn warn_at_most_every(interval: Duration, message: &str) {
+    let mut logged = LOGGED.lock().unwrap_or_else(PoisonError::into_inner);
+    if logged.get(message).is_none_or(|at| at.elapsed() >= interval) {
+        logged.insert(message.to_owned(), Instant::now());
+        drop(logged);
         warn(message);
     }
 }

@@ -20,8 +20,10 @@ use crate::Instant;
 pub(super) struct Clusters {
     /// `None` until the session is bound.
     cluster: Option<Box<str>>,
-    /// The cluster version in the last welcome, or 0 before the first.
+    /// The highest version that the cluster has reported, or 0 before the first welcome.
     pub(super) version: u32,
+    /// How often the session has asked for the version again.
+    pub(super) version_requests: u32,
     /// Foreign endpoints that `take_foreign` has not returned yet.
     unreported: Vec<ForeignEndpoint>,
     /// All foreign endpoints found so far.
@@ -50,15 +52,18 @@ impl Clusters {
 
     /// Checks a member's cluster, and updates the binding. Returns `None` if the session may use
     /// the member.
-    fn classify(&mut self, endpoint: &str, welcome: Welcome) -> Option<ForeignEndpoint> {
-        let Welcome { cluster, predecessors, cluster_version, .. } = welcome;
+    fn classify(&mut self, endpoint: &str, welcome: &Welcome) -> Option<ForeignEndpoint> {
+        let Welcome { cluster, predecessors, .. } = welcome;
         let is_foreign = |own: &&str| *own != cluster && !predecessors.iter().any(|it| it == own);
         let Some(own) = self.cluster.as_deref().filter(is_foreign) else {
-            self.cluster = Some(cluster.into());
-            self.version = cluster_version.unwrap_or(0);
+            if self.cluster.as_deref() != Some(cluster) {
+                self.cluster = Some(cluster.as_str().into());
+                self.version = 0;
+            }
             return None;
         };
-        let foreign = ForeignEndpoint { endpoint: endpoint.to_owned(), cluster, own: own.to_owned() };
+        let foreign =
+            ForeignEndpoint { endpoint: endpoint.to_owned(), cluster: cluster.clone(), own: own.to_owned() };
         // The session keeps trying the endpoint, because its server may be replaced. Report it only
         // once.
         if !self.foreign.contains(&foreign) {
@@ -80,11 +85,6 @@ impl Machine {
         self.clusters.cluster = Some(cluster.into());
     }
 
-    /// Sets the cluster version for a session that sends no hello, and so cannot learn it.
-    pub fn assume_cluster_version(&mut self, version: u32) {
-        self.clusters.version = version;
-    }
-
     /// Returns each endpoint of another cluster once.
     pub fn take_foreign(&mut self) -> Option<ForeignEndpoint> {
         self.clusters.unreported.pop()
@@ -94,8 +94,11 @@ impl Machine {
     pub(super) fn welcomed(&mut self, now: Instant, link: LinkId, endpoint: usize, reply: Reply) {
         match reply {
             Reply::Welcome(welcome) => {
-                match self.clusters.classify(&self.config.endpoints[endpoint], welcome) {
-                    None => self.accept(now, link),
+                match self.clusters.classify(&self.config.endpoints[endpoint], &welcome) {
+                    None => {
+                        self.learn_version(now, &welcome);
+                        self.accept(now, link);
+                    }
                     Some(foreign) => self.break_link(now, link, &foreign.to_string()),
                 }
             }

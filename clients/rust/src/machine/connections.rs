@@ -17,22 +17,22 @@
 //! asks the session to leave, the session stays away twice as long.
 
 mod draining;
+mod liveness;
 mod race;
 mod renewal;
+mod silence;
 
 use std::time::Duration;
 
 use api::wire;
 
 use self::draining::Draining;
+use self::liveness::IDLE_TIMEOUT;
+use self::silence::Probe;
 use super::op::Stage;
 use super::{Effect, LinkId, Machine, OpId, Request, Timer};
 use crate::{EndpointError, Instant, backoff};
 
-/// A connection is pinged after this much silence.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// A connection is replaced if a ping has no response for this long.
-const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many times the delay before returning home can double.
 const AWAY_DOUBLINGS: u32 = 4;
 /// The jitter before a reconnect, for sessions that lose a member at the same time.
@@ -63,6 +63,10 @@ pub(super) struct Connections {
     /// The connections that the state machine closed in this step, with the reasons.
     closed: Vec<(LinkId, String)>,
     link_last: u64,
+    /// See [`Machine::avoid_silent_members`].
+    avoids_silence: bool,
+    /// The silent endpoint that the session has left, until `take_silent_endpoint`.
+    left_silent: Option<Box<str>>,
 }
 
 #[derive(Clone, Debug)]
@@ -71,6 +75,8 @@ struct Connection {
     endpoint: usize,
     heard_at: Instant,
     pinged_at: Option<Instant>,
+    /// Set while the member must show that it is alive (see `silence`).
+    probe: Option<Probe>,
     /// The frame id of the unanswered hello.
     hello: Option<u64>,
     /// Whether the member accepts `patience_ms` in an extend.
@@ -92,6 +98,8 @@ impl Connections {
             causes: vec![None; endpoints],
             closed: Vec::new(),
             link_last: 0,
+            avoids_silence: false,
+            left_silent: None,
         }
     }
 
@@ -119,6 +127,7 @@ impl Connections {
         if let Some(link) = self.link(id) {
             link.heard_at = now;
             link.pinged_at = None;
+            link.probe = link.probe.and_then(Probe::after_data);
         }
     }
 
@@ -140,6 +149,7 @@ impl Connections {
             endpoint,
             heard_at: now,
             pinged_at: None,
+            probe: None,
             hello: None,
             accepts_patience: false,
         });
@@ -283,6 +293,7 @@ impl Machine {
         let home_at = (!at_home).then(|| self.home_at(now));
         self.timers.set(Timer::Home, home_at);
         if let Some(before) = before {
+            self.record_silence(&before);
             self.drain(now, before);
         }
         self.dispatch_all(now);
@@ -324,60 +335,6 @@ impl Machine {
         }
     }
 
-    pub(super) fn link_due(&mut self, now: Instant, id: LinkId) {
-        if let Some(draining) = self.connections.draining.iter().find(|it| it.link.id == id) {
-            let since = draining.since;
-            return self.draining_due(now, id, since);
-        }
-        if self.connections.is_candidate(id) {
-            return self.break_link(now, id, "the member did not identify its cluster in time");
-        }
-        let Some(link) = self.connections.link(id) else { return };
-        let due = match link.pinged_at {
-            Some(pinged_at) if pinged_at.after(PONG_TIMEOUT) <= now => {
-                self.leave_silent(now, id);
-                return;
-            }
-            Some(pinged_at) => pinged_at.after(PONG_TIMEOUT),
-            None if link.heard_at.after(IDLE_TIMEOUT) <= now => {
-                link.pinged_at = Some(now);
-                self.out.push(Effect::Ping { link: id });
-                now.after(PONG_TIMEOUT)
-            }
-            None => link.heard_at.after(IDLE_TIMEOUT),
-        };
-        self.timers.set(Timer::Connection(id), Some(due));
-    }
-
-    /// Pings the connection when an attempt is overdue and there is no other endpoint. Resending on
-    /// a working connection would not help, but replacing a dead connection does. Returns true if
-    /// the connection is no longer in use.
-    pub(super) fn probe(
-        &mut self,
-        now: Instant,
-        id: LinkId,
-        sent_at: Instant,
-        attempt_timeout: Duration,
-    ) -> bool {
-        let Some(link) = self.connections.link(id) else { return true };
-        if link.heard_at > sent_at {
-            return false;
-        }
-        match link.pinged_at {
-            None => {
-                link.pinged_at = Some(now);
-                self.out.push(Effect::Ping { link: id });
-                self.timers.set(Timer::Connection(id), Some(now.after(PONG_TIMEOUT)));
-                false
-            }
-            Some(pinged_at) if pinged_at.after(attempt_timeout) <= now => {
-                self.leave_silent(now, id);
-                true
-            }
-            Some(_) => false,
-        }
-    }
-
     pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &wire::Going) {
         // With only one endpoint, the session stays until the member closes the connection.
         let nowhere = self.endpoints() == 1;
@@ -407,6 +364,12 @@ impl Machine {
         self.config.endpoints.len()
     }
 
+    /// The endpoint of the current connection, or of a candidate.
+    pub(super) fn endpoint_of(&self, id: LinkId) -> Option<&str> {
+        let mut links = self.connections.current.iter().chain(&self.connections.candidates);
+        links.find(|link| link.id == id).map(|link| self.config.endpoints[link.endpoint].as_str())
+    }
+
     /// The endpoints that have failed since the last successful connection.
     pub(super) fn tries(&self) -> Vec<EndpointError> {
         let named = self.config.endpoints.iter().zip(&self.connections.causes);
@@ -419,27 +382,6 @@ impl Machine {
 
     fn has_acquire(&self) -> bool {
         self.ops.values().any(|op| op.is_acquire())
-    }
-
-    // Stops using a connection that has failed a ping. Closing it would not recall a claim, so the
-    // connection drains if it can still report a grant.
-    fn leave_silent(&mut self, now: Instant, id: LinkId) {
-        let cause = "no response to a ping";
-        let drains = self.may_report_grant(id);
-        let Some(link) = self.connections.current.take_if(|link| drains && link.id == id) else {
-            return self.break_link(now, id, cause);
-        };
-        self.connections.causes[link.endpoint] = Some(cause.to_owned());
-        let is_stalled = |stage| matches!(stage, Stage::InFlight { link, .. } if link == id);
-        let stalled: Vec<OpId> =
-            self.ops.iter().filter(|(_, op)| is_stalled(op.stage)).map(|(id, _)| *id).collect();
-        self.schedule_reconnect(now);
-        self.drain(now, link);
-        for id in stalled {
-            let Some(op) = self.ops.get_mut(&id) else { continue };
-            op.stage = Stage::Unsent;
-            self.arm_op(id);
-        }
     }
 
     // Marks the calls in flight on a lost connection for resending.
@@ -461,7 +403,7 @@ impl Machine {
     }
 
     /// Sends the hello and returns its frame id.
-    fn greet(&mut self, link: LinkId) -> Option<u64> {
+    pub(super) fn greet(&mut self, link: LinkId) -> Option<u64> {
         let agent = self.config.agent.clone()?;
         let call = wire::Call::Hello(wire::Hello { version: api::VERSION, agent, needs: None });
         let id = self.next_frame();

@@ -112,7 +112,10 @@ impl Machine {
             return;
         }
         match current.filter(|link| op.avoid != Some(*link)) {
-            Some(_) if self.connections.awaits_version() && op.needs_version() => op.stage = Stage::Unsent,
+            Some(_) if self.connections.awaits_version() && op.needs_version() => {
+                op.stage = Stage::Unsent;
+                self.expect_answer(now);
+            }
             Some(link) => self.send(now, id, link),
             None => {
                 op.stage = Stage::Unsent;
@@ -228,6 +231,10 @@ impl Machine {
         let give_up_at =
             op.attempt_timeout(&self.response_times, self.config.endpoints.len()).map(|it| now.after(it));
         op.stage = Stage::InFlight { frame, link, give_up_at };
+        // Other calls leave a silent member when their attempt times out.
+        if give_up_at.is_none_or(|at| op.ends.is_some_and(|ends| ends <= at)) {
+            self.expect_answer(now);
+        }
         self.frames.insert(frame, (id, link));
         self.out.push(Effect::Send { link, frame: wire::ClientFrame { id: frame, call } });
     }

@@ -31,6 +31,8 @@
 //! | `late` | replies to calls that have ended |
 //! | `withdrawal` | the cleanup before a close |
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
+//! | `version` | learning of a higher cluster version |
+//! | `extend_failures` | the cause of a loss |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
 //! | `instance`, `assignment` | the session's instances; which one a call uses |
@@ -42,6 +44,7 @@ mod cluster_binding;
 mod connections;
 mod deadlines;
 mod dispatch;
+mod extend_failures;
 mod hold_all;
 mod input;
 mod instance;
@@ -57,6 +60,7 @@ mod response_times;
 mod responses;
 mod spelling;
 mod timers;
+mod version;
 mod watch;
 mod withdrawal;
 
@@ -237,6 +241,8 @@ impl Machine {
                 Timer::Connection(link) => self.link_due(now, link),
                 Timer::Connect => self.connect_due(now),
                 Timer::HeadStart => self.head_start_due(now),
+                Timer::Probe => self.probe_due(now),
+                Timer::Version => self.version_due(now),
                 Timer::Home => self.home_due(now),
                 Timer::HoldAll(id) => self.hold_all_due(now, id),
             }

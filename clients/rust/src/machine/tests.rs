@@ -18,4 +18,6 @@ mod rejoining;
 mod releases;
 mod retries;
 mod rig;
+mod silence;
+mod versions;
 mod watches;

@@ -19,6 +19,8 @@ pub(super) enum Timer {
     HeadStart,
     Home,
     HoldAll(OpId),
+    Probe,
+    Version,
 }
 
 #[derive(Debug, Default)]

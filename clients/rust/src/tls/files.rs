@@ -25,6 +25,15 @@ impl Stamps {
     }
 }
 
+/// Refuses a file's content in place of its path. The error names only the field.
+pub(super) fn check_paths(files: &TlsFiles) -> Result<(), TlsError> {
+    let own = files.own.iter().flat_map(|own| [("cert", &own.cert), ("key", &own.key)]);
+    match own.chain([("ca", &files.ca)]).find(|(_, path)| input::path::is_content(path)) {
+        Some((field, _)) => Err(wrong(Path::new(field), input::path::CONTENT.to_owned())),
+        None => Ok(()),
+    }
+}
+
 fn wrong(path: &Path, why: String) -> TlsError {
     TlsError { path: path.to_owned(), why }
 }

@@ -97,6 +97,7 @@ impl Tls {
     /// # Errors
     /// A file is unreadable or invalid, or the key's permissions are too open.
     pub fn load(files: TlsFiles) -> Result<Tls, TlsError> {
+        files::check_paths(&files)?;
         let read = LoadedConfig::of(&files)?;
         Ok(Tls {
             files: Arc::new(files),

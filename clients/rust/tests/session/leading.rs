@@ -4,7 +4,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use api::wire::{self, Call, Push, Reply};
-use tenure_client::{Code, Error, Term};
+use tenure_client::{Code, Error, Session, Term};
 use tokio::sync::{Notify, mpsc};
 
 use crate::member::*;
@@ -19,6 +19,16 @@ async fn expired_lease_is_released_only_after_the_work() {
 #[tokio::test]
 async fn term_of_an_earlier_campaign_is_released_only_after_the_work() {
     expire_during_the_work(true).await;
+}
+
+/// A release would come before this read.
+async fn assert_no_release(session: &Session, peer: &mut Peer) {
+    let (_, first) = tokio::join!(session.get("default", "marker"), async {
+        let (id, call) = peer.call().await;
+        peer.reply(id, lease("marker")).await;
+        call
+    });
+    assert!(matches!(first, Call::Get(get) if get.name == "marker"));
 }
 
 async fn expire_during_the_work(campaigns_first: bool) {
@@ -44,15 +54,11 @@ async fn expire_during_the_work(campaigns_first: bool) {
         cancellations.recv().await;
         let health = election.health();
         assert!(health.healthy && !health.leading, "{health:?}");
+        // This also answers the ping of the idle connection, before the clock jumps again.
+        assert_no_release(&session, &mut peer).await;
         clock.pass(TTL);
         assert!(!election.health().healthy, "the work hangs");
-        // A release would come before this read.
-        let (_, first) = tokio::join!(session.get("default", "marker"), async {
-            let (id, call) = peer.call().await;
-            peer.reply(id, lease("marker")).await;
-            call
-        });
-        assert!(matches!(first, Call::Get(get) if get.name == "marker"));
+        assert_no_release(&session, &mut peer).await;
 
         finish.notify_one();
         assert!(matches!(peer.call().await.1, Call::Release(release) if release.token == 7));

@@ -79,7 +79,14 @@ impl Peer {
     /// Returns when the session has read all earlier frames.
     pub(crate) async fn ping(&mut self) {
         self.0.send(Message::Ping(Vec::new().into())).await.unwrap();
-        assert!(matches!(self.0.next().await, Some(Ok(Message::Pong(_)))));
+        loop {
+            match self.0.next().await {
+                Some(Ok(Message::Pong(_))) => return,
+                // The session probes a member that is slow to answer.
+                Some(Ok(Message::Ping(_))) => {}
+                other => panic!("no pong: {other:?}"),
+            }
+        }
     }
 
     pub(crate) async fn push(&mut self, push: Push) {

@@ -5,12 +5,14 @@
 
 use std::time::Duration;
 
-use crate::Instant;
-use crate::machine::op::Stage;
-use crate::machine::{Effect, Machine, Timer};
+use crate::machine::op::{Op, Stage};
+use crate::machine::{Effect, Machine, Request, Timer};
+use crate::{Instant, backoff};
 
 /// How long a candidate connects before the next one starts.
 const HEAD_START: Duration = Duration::from_millis(500);
+/// A call that may wait long for its lease should still reach a member within this time.
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 impl Machine {
     /// Opens the first candidate of a race.
@@ -60,12 +62,24 @@ impl Machine {
         }
     }
 
-    // A session with neither a link nor a grant keeps to the order of its endpoints. Thousands of
-    // them may connect at once, and further handshakes would slow all of them down.
     fn needs_candidate(&self) -> bool {
         self.connections.untried > 0
-            && self.ops.values().any(|op| op.stage == Stage::Unsent)
-            && (self.connections.current.is_some() || self.ttl_at_stake().is_some())
+            && (self.is_member_silent() || self.ops.values().any(|op| op.stage == Stage::Unsent))
+            && (self.connections.avoids_silence || self.has_link_or_grant())
+    }
+
+    fn has_link_or_grant(&self) -> bool {
+        self.connections.current.is_some() || self.ttl_at_stake().is_some()
+    }
+
+    // A session with neither a link nor a grant waits as long as its calls allow. Thousands of them
+    // may connect at once, and further handshakes would slow all of them down.
+    fn head_start(&self) -> Duration {
+        if !self.connections.avoids_silence || self.has_link_or_grant() {
+            return HEAD_START;
+        }
+        let allowed = self.ops.values().map(|op| time_to_connect(op)).min().unwrap_or(CONNECT_WITHIN);
+        backoff::head_start(allowed / 5 * 3, self.endpoints())
     }
 
     fn open_candidate(&mut self, now: Instant) {
@@ -77,6 +91,11 @@ impl Machine {
 
     fn begin_head_start(&mut self, now: Instant) {
         let is_open = self.connections.untried > 0 && !self.connections.candidates.is_empty();
-        self.timers.set(Timer::HeadStart, is_open.then(|| now.after(HEAD_START)));
+        self.timers.set(Timer::HeadStart, is_open.then(|| now.after(self.head_start())));
     }
+}
+
+fn time_to_connect(op: &Op) -> Duration {
+    let timeout = op.timeout_at().map_or(CONNECT_WITHIN, |at| op.began.until(at));
+    if *op.ask == Request::Ready { timeout } else { timeout.min(CONNECT_WITHIN) }
 }

@@ -137,6 +137,7 @@ impl World {
             delivered: BTreeSet::new(),
             gone: BTreeSet::new(),
         };
+        world.machine.avoid_silent_members();
         world.soon(10, Event::Caller);
         world.soon(10, Event::Rival);
         world

@@ -83,6 +83,12 @@ impl Rig {
         self
     }
 
+    /// Lets time pass while the process is stopped, and wakes the machine once.
+    pub(super) fn resume_at(&mut self, ms: u64) {
+        self.now = Instant::from_millis(ms);
+        self.input(Input::Wake);
+    }
+
     pub(super) fn input(&mut self, input: Input) {
         self.machine.step(self.now, input, &mut self.seen);
     }

@@ -1,8 +1,10 @@
-//! Follows the file of a bearer token, so that an operator can replace the token of a running program.
+//! Follows a value in a file, so that an operator can replace the token or the endpoints of a
+//! running program.
 //!
-//! One read runs at a time, on a detached thread, and all sessions of the token share it. The last
-//! good token stays in use while the file is unusable, or while a read hangs.
+//! One read runs at a time, on a detached thread, and all sessions with the value share it. The last
+//! good value stays in use while the file is unusable, or while a read hangs.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -15,17 +17,20 @@ use crate::warning::warn_once;
 /// After this time, a read counts as hung, and another one may start.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Whether the content of the file, the second argument, may replace the token in the first.
-pub(crate) type Check = fn(&str, &str) -> bool;
+/// Describes the value in a file.
+#[derive(Clone, Copy)]
+pub(crate) struct Format {
+    /// The value's name, for messages.
+    pub(crate) name: &'static str,
+    pub(crate) read: fn(&Path) -> Result<String, String>,
+    pub(crate) check: fn(old: &str, new: &str) -> Result<(), &'static str>,
+}
 
-/// Reads the token from the file.
-pub(crate) type Reader = fn(&Path) -> Result<String, String>;
-
-pub(crate) struct TokenFile {
+pub(crate) struct FollowedFile {
     /// Absolute, because the program may change its directory.
     path: PathBuf,
-    reader: Reader,
-    check: Check,
+    format: Format,
+    first: Arc<str>,
     state: Mutex<State>,
 }
 
@@ -43,20 +48,25 @@ struct Read {
     origin: Origin,
 }
 
-impl TokenFile {
-    pub(crate) fn new(path: &Path, token: Arc<str>, reader: Reader, check: Check) -> Arc<TokenFile> {
+impl FollowedFile {
+    pub(crate) fn new(path: &Path, first: Arc<str>, format: Format) -> Arc<FollowedFile> {
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        Arc::new(TokenFile {
+        Arc::new(FollowedFile {
             path,
-            reader,
-            check,
-            state: Mutex::new(State { last_good: token, latest: None }),
+            format,
+            first: first.clone(),
+            state: Mutex::new(State { last_good: first, latest: None }),
         })
     }
 
+    /// The last good value, unless it is still the first one.
+    pub(crate) fn replacement(&self) -> Option<Arc<str>> {
+        Some(self.state().last_good.clone()).filter(|value| *value != self.first)
+    }
+
     /// Reads the file, unless the latest read is younger than `age_max`. Waits until the read has
-    /// run for at most `wait`, and returns the last good token.
-    pub(crate) async fn token(self: &Arc<Self>, age_max: Duration, wait: Duration) -> Arc<str> {
+    /// run for at most `wait`, and returns the last good value.
+    pub(crate) async fn reload(self: &Arc<Self>, age_max: Duration, wait: Duration) -> Arc<str> {
         let mut read = self.start(age_max);
         let _ = tokio::time::timeout(wait.saturating_sub(read.since.elapsed()), read.running.changed()).await;
         self.state().last_good.clone()
@@ -73,10 +83,11 @@ impl TokenFile {
         let (sender, running) = watch::channel(());
         let since = Instant::now();
         let file = Arc::clone(self);
-        drop(std::thread::Builder::new().name("token".to_owned()).spawn(move || {
+        drop(std::thread::Builder::new().name(self.format.name.to_owned()).spawn(move || {
             if let Err(why) = file.read(since) {
                 let path = file.path.display();
-                warn_once(&format!("keeping the previous token, because {path} is unusable: {why}"));
+                let name = file.format.name;
+                warn_once(&format!("keeping the previous {name}, because {path} is unusable: {why}"));
             }
             drop(sender);
         }));
@@ -88,10 +99,10 @@ impl TokenFile {
         if self.path.exists() && !self.path.is_file() {
             return Ok(());
         }
-        let text = (self.reader)(&self.path)?;
+        let text = (self.format.read)(&self.path)?;
         let mut state = self.state();
-        if text.trim() != &*state.last_good && !(self.check)(&state.last_good, text.trim()) {
-            return Err("it has no complete token; copy the new token again".to_owned());
+        if text.trim() != &*state.last_good {
+            (self.format.check)(&state.last_good, text.trim())?;
         }
         if state.latest.as_ref().is_some_and(|read| read.since == since) {
             state.last_good = text.trim().into();
@@ -101,5 +112,12 @@ impl TokenFile {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for FollowedFile {
+    /// Omits the value, which may be a secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.fmt(f)
     }
 }

@@ -1,0 +1,123 @@
+//! Leaves a silent member while a call waits for it.
+//!
+//! An acquire or a wait has no attempt timeout, because its lease may be held. A call with a short
+//! deadline ends before that timeout. A *probe* finds out whether their member is still there:
+//!
+//! ```text
+//!   call ──no data for 0.5 s──▶ ping ──no data for 2 s──▶ connect elsewhere ──welcomed──▶ calls move
+//!                                └──any data──▶ the probe ends
+//! ```
+//!
+//! A probe belongs to its connection, so all calls share it, and it outlives them. The connection
+//! stays in use until another one works.
+//!
+//! Silence is counted in *ticks*, and each begins when the previous one was handled. A pause of this
+//! process therefore counts as one tick, and the session reads the pong before the next.
+
+use std::time::Duration;
+
+use super::Connection;
+use crate::Instant;
+use crate::machine::op::{Op, Stage};
+use crate::machine::{Effect, Machine, Timer};
+
+const TICK: Duration = Duration::from_millis(500);
+/// After this many ticks without a pong, the member counts as silent.
+const SILENT_TICKS: u32 = 4;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Probe {
+    Waiting {
+        /// An earlier probe has covered the calls with lower frame ids.
+        first_frame: u64,
+        /// Whether data has arrived since the latest call. It may belong to another call.
+        is_heard: bool,
+    },
+    Pinged {
+        ticks: u32,
+    },
+}
+
+impl Probe {
+    pub(super) fn after_data(self) -> Option<Probe> {
+        let Probe::Waiting { first_frame, .. } = self else { return None };
+        Some(Probe::Waiting { first_frame, is_heard: true })
+    }
+}
+
+impl Connection {
+    fn has_missed(&self, least: u32) -> bool {
+        matches!(self.probe, Some(Probe::Pinged { ticks }) if ticks >= least)
+    }
+}
+
+impl Machine {
+    /// Makes the session leave a member that answers no [`Effect::Ping`] while a call waits, and
+    /// try silent endpoints in parallel even if it holds nothing. A [`crate::Session`] always does.
+    pub fn avoid_silent_members(&mut self) {
+        self.connections.avoids_silence = true;
+    }
+
+    /// Returns each silent endpoint that the session has left once.
+    pub(crate) fn take_silent_endpoint(&mut self) -> Option<Box<str>> {
+        self.connections.left_silent.take()
+    }
+
+    /// Starts a probe for the latest frame on the current connection, unless one is running.
+    pub(in crate::machine) fn expect_answer(&mut self, now: Instant) {
+        let is_enabled = self.connections.avoids_silence;
+        let Some(link) = self.connections.current.as_mut().filter(|_| is_enabled) else { return };
+        match &mut link.probe {
+            None => {
+                link.probe = Some(Probe::Waiting { first_frame: self.frame_last, is_heard: false });
+                self.timers.set(Timer::Probe, Some(now.after(TICK)));
+            }
+            Some(Probe::Waiting { is_heard, .. }) => *is_heard = false,
+            Some(Probe::Pinged { .. }) => {}
+        }
+    }
+
+    pub(in crate::machine) fn probe_due(&mut self, now: Instant) {
+        let Some(link) = &mut self.connections.current else { return };
+        let Some(probe) = link.probe else { return };
+        // A distant member gets as much time as for an attempt.
+        let mut next = now.after(TICK.max(self.response_times.timeout() / SILENT_TICKS));
+        match probe {
+            Probe::Waiting { first_frame, is_heard: true }
+                if !self.ops.values().any(|op| is_unanswered(op, first_frame)) =>
+            {
+                link.probe = None;
+                return;
+            }
+            Probe::Waiting { .. } if now < link.heard_at.after(TICK) => next = link.heard_at.after(TICK),
+            Probe::Waiting { .. } => {
+                link.probe = Some(Probe::Pinged { ticks: 0 });
+                self.out.push(Effect::Ping { link: link.id });
+            }
+            Probe::Pinged { ticks } => {
+                let ticks = ticks + 1;
+                link.probe = Some(Probe::Pinged { ticks });
+                // Back off while no other member can be reached.
+                if ticks >= SILENT_TICKS && ticks.is_power_of_two() {
+                    self.connect_due(now);
+                }
+            }
+        }
+        self.timers.set(Timer::Probe, Some(next));
+    }
+
+    pub(super) fn is_member_silent(&self) -> bool {
+        self.connections.current.as_ref().is_some_and(|link| link.has_missed(SILENT_TICKS))
+    }
+
+    /// An overdue extend may have replaced the connection before its probe was complete.
+    pub(super) fn record_silence(&mut self, replaced: &Connection) {
+        if replaced.has_missed(1) {
+            self.connections.left_silent = Some(self.config.endpoints[replaced.endpoint].as_str().into());
+        }
+    }
+}
+
+fn is_unanswered(op: &Op, first_frame: u64) -> bool {
+    !op.watching && matches!(op.stage, Stage::InFlight { frame, .. } if frame >= first_frame)
+}
