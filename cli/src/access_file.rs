@@ -14,7 +14,7 @@ pub(crate) struct Access {
     /// Absolute, because a child command may change its directory.
     pub(crate) path: PathBuf,
     pub(crate) file: AccessFile,
-    /// Empty if a flag or a variable overrides them.
+    /// They follow the file. Empty if a flag or a variable overrides them.
     pub(crate) endpoints: Vec<Endpoint>,
     /// The same in the syntax of `--endpoints`.
     list: String,
@@ -28,8 +28,8 @@ static ACCESS: LazyLock<Result<Option<Access>, String>> = LazyLock::new(|| {
     if is_given("--endpoints") || std::env::var_os("TENURE_ENDPOINTS").is_some() {
         return Ok(Some(Access { path, file, endpoints: Vec::new(), list: api::ADDRESS_DEFAULT.to_owned() }));
     }
-    let endpoints =
-        Endpoint::parse_list(&list).map_err(|_| format!("{}: {MALFORMED_ENDPOINT}", path.display()))?;
+    let endpoints = Endpoint::of_access_file(&path, &list)
+        .map_err(|_| format!("{}: {MALFORMED_ENDPOINT}", path.display()))?;
     Ok(Some(Access { path, file, endpoints, list }))
 });
 

@@ -2,15 +2,16 @@
 
 use std::ops::Deref;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use api::wire::{Call, Reply};
 use clap::Args;
 use input::access::{AccessFile, read_ca};
 use tenure_client::{
-    ClusterBinding, ConnectionEvent, OnForeign, OnLink, Options, Session, Unavailable, Unknown,
+    Bearer, ClusterBinding, ConnectionEvent, Endpoint, OnForeign, OnLink, Options, Session, Unavailable,
+    Unknown,
 };
 use tokio::runtime::Runtime;
 
@@ -96,8 +97,23 @@ impl ClusterArgs {
 
     /// The endpoints in the syntax of `--endpoints`.
     pub(crate) fn endpoints(&self) -> String {
-        let endpoints = self.endpoints.0.iter().map(ToString::to_string);
-        endpoints.collect::<Vec<_>>().join(",")
+        let endpoints = Endpoint::latest(self.members());
+        endpoints.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    }
+
+    /// The endpoints to connect to. If they came from the access file, they follow its changes.
+    fn members(&self) -> &[Endpoint] {
+        let listed = access_file::get().map(|access| &access.endpoints);
+        listed.filter(|listed| **listed == self.endpoints.0).unwrap_or(&self.endpoints.0)
+    }
+
+    /// For a command that may run long: warns once of a JWT that cannot be replaced.
+    pub(crate) fn warn_of_expiry(&self) {
+        static WARNING: Once = Once::new();
+        let token = self.credentials.credential().and_then(|text| Bearer::parse(&text).ok());
+        if let Some(warning) = token.and_then(|token| token.expiry_warning()) {
+            WARNING.call_once(|| say(format!("warning: {warning}")));
+        }
     }
 
     /// An access file with these endpoints and their CA.
@@ -130,7 +146,7 @@ impl ClusterArgs {
 
     /// Starts an HTTP download from the first member that responds.
     pub(crate) async fn fetch(&self, path: &str) -> Result<tenure_client::Download, Failure> {
-        let endpoints = &self.endpoints.0;
+        let endpoints = self.members();
         let (tls, token) = (self.credentials.load(endpoints)?, self.credentials.token(endpoints)?);
         Ok(tenure_client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
     }
@@ -142,7 +158,7 @@ impl ClusterArgs {
 
     /// Sends a POST request that is safe to repeat, and returns the response.
     pub(crate) async fn post(&self, path: &str, json: &str) -> Result<Vec<u8>, Failure> {
-        let endpoints = &self.endpoints.0;
+        let endpoints = self.members();
         let tls = self.credentials.load(endpoints)?;
         let token = self.credentials.token(endpoints)?;
         let response =
@@ -173,6 +189,7 @@ impl ClusterArgs {
 
     /// Opens a session that reports the start and the end of each outage on stderr.
     pub(crate) async fn connect_reporting_outages(&self) -> Result<Session, Failure> {
+        self.warn_of_expiry();
         let state = AtomicU8::new(NEW);
         self.connect_with(Some(Arc::new(move |event| match event {
             ConnectionEvent::Reached { endpoint } => {
@@ -198,7 +215,7 @@ impl ClusterArgs {
             on_link,
             tls: self.credentials.load(&self.endpoints.0)?,
             token: self.credentials.token(&self.endpoints.0)?,
-            ..Options::new(self.endpoints.0.clone())
+            ..Options::new(self.members().to_vec())
         };
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));
         let binding = ClusterBinding { on_foreign: Some(on_foreign), ..ClusterBinding::default() };

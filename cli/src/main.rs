@@ -3,7 +3,7 @@
 //! [`commands`] has a module for each command. The commands share these:
 //!
 //! ```text
-//!   parse, usage               flag values, and clap's errors in our format
+//!   parse, paths, usage        flag values, and clap's errors in our format
 //!   help, leading_flags        the groups of `--help`; connection flags before the command
 //!   connect, credentials       connection flags, sessions, certificates and bearer tokens
 //!   claim_args                 flags of claim and acquire
@@ -40,6 +40,7 @@ mod nothing_found;
 mod output;
 mod pages;
 mod parse;
+mod paths;
 #[cfg(all(target_os = "linux", not(feature = "portable")))]
 mod process_one;
 mod queue_view;
@@ -153,6 +154,7 @@ fn main() -> ExitCode {
         ParseOutcome::Invalid(failure) => return end(Err(failure), wants_json),
     };
     warn_of_variables(&cli.command);
+    tenure_client::leave_warnings_to_command();
     end(cli.command.run(), wants_json)
 }
 

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use support::{Process, Server, binary, done, init, said, tenure, until};
+use support::{Port, Process, Server, binary, done, init, said, tenure, until};
 
 fn with_file(member: &Server, file: &str, line: &str) -> Command {
     let mut command = tenure(&Vec::from_iter(line.split(' ')));
@@ -63,6 +63,27 @@ fn holder_follows_a_new_token_but_not_a_new_namespace() {
     });
     fs::write(member.path("end"), "").unwrap();
     assert!(run.wait().success(), "{}", run.log());
+}
+
+#[test]
+fn running_commands_follow_new_endpoints() {
+    let member = Server::secured();
+    operate(&member, "token create viewer --role operator --access-file new.json");
+    let retired = Port::reserve();
+    let current = fs::read_to_string(member.path("new.json")).unwrap();
+    let old = current.replace(&member.endpoint(), &format!("https://{}", retired.address));
+    // The copy has the mode of a secret.
+    fs::copy(member.path("new.json"), member.path("app.json")).unwrap();
+    fs::write(member.path("app.json"), old).unwrap();
+    let spawn = |line| Process::spawn(with_file(&member, "app.json", line));
+    let mut status = spawn("status --watch --interval 50ms --patience 1s");
+    let mut job = spawn("run job --once-for key -- printenv TENURE_ENDPOINTS");
+    status.logged("no endpoint could be reached", 1);
+    job.logged("waiting for the cluster", 1);
+    fs::rename(member.path("new.json"), member.path("app.json")).unwrap();
+    assert!(job.wait().success(), "{}", job.log());
+    assert_eq!(job.line().trim(), member.endpoint());
+    assert!(status.line().starts_with("1\t"));
 }
 
 #[test]

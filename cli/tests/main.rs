@@ -46,5 +46,6 @@ mod slow {
     mod places;
     mod recover_tls;
     mod secrets;
+    mod silence;
     mod ticket_deadlines;
 }

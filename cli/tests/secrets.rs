@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use nix::sys::signal::Signal;
-use support::{Server, init, serve, tenure};
+use support::etcd::base64;
+use support::{Server, init, said, serve, tenure};
 use tempfile::TempDir;
 
 /// This many consecutive characters of a secret count as a leak.
@@ -169,6 +170,41 @@ fn misplaced_secret_is_never_quoted() {
             secret.check(&output.stdout, "help");
         }
     }
+}
+
+#[test]
+fn encoded_content_in_place_of_a_path_is_never_quoted() {
+    let fixture = Fixture::new();
+    for name in ["operator/admin.json", "operator/admin.key", "operator/admin.token"] {
+        let hidden = base64(&fs::read_to_string(fixture.path(name)).unwrap());
+        let secret = Secret { text: format!("{}\n{}\n", &hidden[..76], &hidden[76..]), hidden };
+        let refuses = |command: &mut Command| {
+            let (code, stderr) = said(command);
+            secret.check(stderr.as_bytes(), name);
+            assert!(code == Some(2) && stderr.contains("path"), "{stderr}");
+        };
+        for variable in ["TENURE_ACCESS_FILE", "TENURE_CA", "TENURE_KEY", "TENURE_TOKEN_FILE"] {
+            refuses(fixture.get("--namespace", "default").env(variable, &secret.text));
+        }
+        refuses(&mut fixture.get("--cert", &secret.text));
+        refuses(&mut tenure(&["config", "check", &secret.text]));
+    }
+}
+
+#[test]
+fn only_a_long_command_warns_of_a_jwt_that_it_cannot_replace() {
+    let fixture = Fixture::new();
+    let claims = base64(&format!(r#"{{"exp":{}}}"#, server::wall_seconds() + 300));
+    let jwt = format!("eyJh.{}.c2ln", claims.trim_end_matches('='));
+    fs::write(&fixture.file, &jwt).unwrap();
+    let member = Server::start();
+    let warns = |args: &[&str], variable, value: &OsStr| {
+        said(member.command(args).env(variable, value)).1.contains("JWT expires in")
+    };
+    let run = ["run", "job", "--", "true"];
+    assert!(warns(&run, "TENURE_CREDENTIAL", jwt.as_ref()));
+    assert!(!warns(&run, "TENURE_TOKEN_FILE", fixture.file.as_ref()));
+    assert!(!warns(&["get", "job"], "TENURE_CREDENTIAL", jwt.as_ref()));
 }
 
 #[test]

@@ -44,6 +44,7 @@ pub(crate) struct Status {
 
 pub(crate) fn status(args: &Status) -> Result<Exit, Failure> {
     if args.watch {
+        args.admin.cluster.warn_of_expiry();
         return runtime()?.block_on(watch(args));
     }
     let overview = runtime()?.block_on(fetch(&args.admin.cluster))?;

@@ -6,7 +6,7 @@
 //! tree:
 //!
 //! ```text
-//!   tenure run ── acquires and extends the lease          supervisor, guardian_handle, drain,
+//!   tenure run ── acquires and extends the lease          supervisor, guardian_handle, drain, pauses,
 //!      │                                                  revocation, signals, health, stop, systemd
 //!      │ socket: deadlines, start, signals, stop          wire
 //!      ▼
@@ -57,6 +57,7 @@ mod job;
 mod killed;
 mod nesting;
 mod outage;
+mod pauses;
 mod program;
 mod reaper;
 mod release;

@@ -21,8 +21,8 @@ pub(crate) enum StopReason {
 }
 
 impl StopReason {
-    /// The error of a run that held the leases `names`.
-    pub(crate) fn failure(&self, names: &[&str]) -> Failure {
+    /// The error of a run that held the leases `names`. `causes` explain an expiry.
+    pub(crate) fn failure(&self, names: &[&str], causes: &[String]) -> Failure {
         let leases = lease_names(names);
         // `names` is empty if all leases belong to enclosing runs (`--reuse`).
         let gave_up = if names.is_empty() { String::new() } else { format!("gave up {leases}: ") };
@@ -31,8 +31,7 @@ impl StopReason {
                 (exit_of(why), "lost", format!("lease {} was lost: {}", quoted(name), describe_loss(why)))
             }
             StopReason::NotExtended => {
-                let why = "no extend succeeded in time, or this process was suspended";
-                (Exit::Unavailable, "lost", format!("{leases} ran out: {why}"))
+                (Exit::Unavailable, "lost", format!("{leases} ran out: no extend succeeded in time"))
             }
             // The exit code is that of timeout(1).
             StopReason::MaxTime(limit) => {
@@ -45,7 +44,11 @@ impl StopReason {
                 format!("{gave_up}the guardian process died or was suspended"),
             ),
         };
-        Failure::new(exit, code, format!("{why}; the command was terminated"))
+        let mut parts = vec![why];
+        if exit == Exit::Unavailable && matches!(self, StopReason::Lost(..) | StopReason::NotExtended) {
+            parts.extend_from_slice(causes);
+        }
+        Failure::new(exit, code, format!("{}; the command was terminated", parts.join("; ")))
     }
 }
 

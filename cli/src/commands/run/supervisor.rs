@@ -12,6 +12,7 @@ use super::drain::DrainTimer;
 use super::guardian_handle::GuardianHandle;
 use super::health::{HealthAction, HealthSchedule};
 use super::held::Held;
+use super::pauses::Pauses;
 use super::release::{end_job, release_all};
 use super::report::{Outcome, Report};
 use super::revocation;
@@ -20,8 +21,8 @@ use super::signals::Signals;
 use super::stop::{StopReason, stuck};
 use super::wire::{Event, Order, Program, RemainingTime};
 use crate::commands::lease_commands::millis;
-use crate::exit::{Exit, Failure, quoted};
-use crate::output::say;
+use crate::exit::{Exit, Failure, escaped, quoted};
+use crate::output::{format_millis, say};
 
 /// The bounds of the interval at which `safe_until` is polled. The interval is a fraction of the
 /// hold time.
@@ -51,6 +52,7 @@ pub(crate) struct Supervisor<'a> {
     sent: Option<Belief>,
     acknowledged: Option<Belief>,
     health: HealthSchedule,
+    pauses: Pauses,
     /// Why `tenure` stops the command. `None` if the command has exited by itself.
     why: Option<StopReason>,
     /// `None` unless the command drains.
@@ -68,6 +70,7 @@ impl<'a> Supervisor<'a> {
     ) -> Supervisor<'a> {
         let ttl = held.guards().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
         let hold = api::rules::surely_within(api::rules::Ttl::from_millis(millis(ttl)));
+        let hold = Duration::from_millis(hold.as_millis());
         let started_at = session.now();
         let health_every = args.health_every.unwrap_or(args.ttl / 3);
         Supervisor {
@@ -77,11 +80,12 @@ impl<'a> Supervisor<'a> {
             guardian,
             signals,
             report,
-            hold: Duration::from_millis(hold.as_millis()),
+            hold,
             started_at,
             sent: None,
             acknowledged: None,
             health: HealthSchedule::new(args.health.clone(), health_every, started_at),
+            pauses: Pauses::new(hold, started_at),
             why: None,
             drain: None,
         }
@@ -91,7 +95,9 @@ impl<'a> Supervisor<'a> {
     pub(crate) async fn run(mut self, program: Program) -> Result<Exit, Failure> {
         self.send_belief();
         self.guardian.send(&Order::Start(program));
-        let emptied = if self.supervise().await { Ok(()) } else { self.take_over().await };
+        let is_empty = self.supervise().await;
+        self.pauses.tick(self.session.now());
+        let emptied = if is_empty { Ok(()) } else { self.take_over().await };
         self.abandon_drain("a process of tenure was killed or suspended");
         if self.report.outcome != Outcome::NotStarted {
             self.report.ran_ms = Some(millis(self.started_at.until(self.session.now())));
@@ -111,6 +117,7 @@ impl<'a> Supervisor<'a> {
         let mut losses: JoinSet<_> =
             self.held.guards().map(|guard| revocation::loss(&self.session, guard)).collect();
         loop {
+            self.pauses.tick(self.session.now());
             tokio::select! {
                 biased;
                 event = self.guardian.next() => {
@@ -314,8 +321,18 @@ impl<'a> Supervisor<'a> {
         emptied
     }
 
+    /// What is known about why no extend has succeeded.
+    fn causes(&self) -> Vec<String> {
+        let pause = self.pauses.recent().map(|length| format_millis(millis(length)));
+        let pause = pause.map(|length| format!("this process was suspended or starved for {length}"));
+        let failure = self.held.guards().find_map(|guard| guard.grant().extend_failure());
+        let failure = failure.map(|failure| format!("last failure: {}", escaped(&failure)));
+        pause.into_iter().chain(failure).collect()
+    }
+
     /// Releases the leases, and returns the result. The process tree must be empty.
     async fn end(self) -> Result<Exit, Failure> {
+        let causes = self.causes();
         let refusal = self.held.guards().find_map(|guard| Some((guard.grant().name(), guard.ending()?)));
         let why = match (self.why, refusal) {
             // Prefer the cluster's reason if it has arrived by now.
@@ -333,9 +350,9 @@ impl<'a> Supervisor<'a> {
             Held::Job(job) => end_job(self.args, *job, why.as_ref(), self.signals, self.report).await,
         }
         match (why, self.report.command_exit_code) {
-            (Some(why), _) => Err(why.failure(&names)),
+            (Some(why), _) => Err(why.failure(&names, &causes)),
             (None, Some(code)) => Ok(Exit::Command(code)),
-            (None, None) => Err(StopReason::GuardianFailed.failure(&names)),
+            (None, None) => Err(StopReason::GuardianFailed.failure(&names, &causes)),
         }
     }
 }
