@@ -66,7 +66,7 @@ export class Claimant {
     for (;;) {
       const body = { ...this.#claimFields(), name, ...(slots && { slots }) };
       const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
-      const priority = isUnderway ? "short" : undefined;
+      const priority = isUnderway ? "underway" : undefined;
       const timing: Request = { deadline, waitEnd, standby, priority, isWaiting: timeoutMs !== 0 };
       const belief = this.#note(await this.#send({ path, body }, timing, signal));
       try {

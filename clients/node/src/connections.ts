@@ -8,14 +8,21 @@ import { onAbort } from "./abort.js";
 import { now, timers } from "./clock.js";
 import { Connection, type Owner } from "./connection.js";
 import type { Dialer } from "./dial.js";
-import { DIALS_MAX, IDLE_KEPT, IDLE_MAX, STALE_AFTER, SURPLUS_TIMEOUT } from "./limits.js";
+import {
+  DIALS_MAX,
+  IDLE_KEPT,
+  IDLE_MAX,
+  STALE_AFTER,
+  STARTS_MAX,
+  SURPLUS_TIMEOUT,
+} from "./limits.js";
 import { Scope } from "./scope.js";
 
 /**
  * The order in which requests get a connection. Calls that have begun finish before others begin, or
  * else a burst would take more leases than it can extend.
  */
-const PRIORITIES = ["extend", "release", "short", "wait"] as const;
+const PRIORITIES = ["extend", "release", "short", "underway", "wait"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
 /** What a request needs of its connection. */
@@ -42,14 +49,17 @@ export class ConnectionPool implements Owner {
   dialMs = 0;
   /** Oldest first. */
   readonly #idle: Connection[] = [];
-  /** Two queues for each priority. Long requests have the second, because they skip the spare. */
-  readonly #queues = PRIORITIES.flatMap(() => [new Set<Waiter>(), new Set<Waiter>()]);
+  /** One for each priority. */
+  readonly #queues = PRIORITIES.map(() => new Set<Waiter>());
   /** The dials in progress: at most `DIALS_MAX`. */
   #dials = 0;
   /** A connection is suspect if it has been idle since this failure. */
   #failedAt = -Infinity;
   /** When the member last responded that it is overloaded. */
   #fullAt = -Infinity;
+  /** The requests of the priority "wait" that have started in this turn: at most `STARTS_MAX`. */
+  #starts = 0;
+  /** Whether the next turn of the event loop serves the queues. */
   #isDispatchDue = false;
   readonly #open = new Scope();
 
@@ -62,7 +72,7 @@ export class ConnectionPool implements Owner {
   /** If `signal` aborts, a slow handshake continues, so that a later request can use it. */
   async take(demand: Demand, signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
-    const queue = this.#queues[2 * PRIORITIES.indexOf(demand.priority) + (demand.isLong ? 1 : 0)]!;
+    const queue = this.#queues[PRIORITIES.indexOf(demand.priority)]!;
     let waiter: Waiter;
     using listener = onAbort(signal, () => {
       queue.delete(waiter);
@@ -79,10 +89,7 @@ export class ConnectionPool implements Owner {
     if (this.#open.signal.aborted || this.#idle.length >= IDLE_MAX) return 0;
     this.#idle.push(connection);
     // The caller first acts on its response. It may now hold a lease, or have an urgent request.
-    if (!this.#isDispatchDue && this.#waiting > 0) {
-      this.#isDispatchDue = true;
-      timers.setImmediate(() => this.#dispatch());
-    }
+    if (this.#queues.some((queue) => queue.size > 0)) this.#dispatchLater();
     const isNeeded = connection.hasServedCall || (connection.hasAnswered && this.isHolding());
     return isNeeded && this.#idle.length <= IDLE_KEPT ? Infinity : SURPLUS_TIMEOUT;
   }
@@ -113,24 +120,40 @@ export class ConnectionPool implements Owner {
     this.#dispatch();
   }
 
-  get #waiting(): number {
-    return this.#queues.reduce((sum, queue) => sum + queue.size, 0);
+  #dispatchLater(): void {
+    if (this.#isDispatchDue) return;
+    this.#isDispatchDue = true;
+    timers.setImmediate(() => {
+      this.#isDispatchDue = false;
+      this.#starts = 0;
+      this.#dispatch();
+    });
   }
 
   #dispatch(): void {
-    this.#isDispatchDue = false;
     if (this.#open.signal.aborted) return this.#reject(new Error("the endpoint is no longer used"));
     for (const queue of this.#queues) {
       for (const waiter of queue) {
         const connection = this.#choose(waiter.demand);
         if (!connection) break;
+        if (waiter.demand.priority === "wait") {
+          this.#dispatchLater();
+          // A connection is free, so the other waiting calls need no dial either.
+          if (this.#starts === STARTS_MAX) return this.#dialFor(this.#queues.slice(0, -1));
+          this.#starts += 1;
+        }
         this.remove(connection);
         queue.delete(waiter);
         if (!waiter.demand.isBackground) connection.hasServedCall = true;
         waiter.resolve(connection);
       }
     }
-    while (this.#dials < Math.min(this.#waiting, DIALS_MAX)) void this.#add();
+    this.#dialFor(this.#queues);
+  }
+
+  #dialFor(queues: Set<Waiter>[]): void {
+    const waiting = queues.reduce((sum, queue) => sum + queue.size, 0);
+    while (this.#dials < Math.min(waiting, DIALS_MAX)) void this.#add();
   }
 
   #choose({ priority, isLong, isKeepAlive }: Demand): Connection | undefined {

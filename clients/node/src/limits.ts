@@ -52,6 +52,11 @@ export const IDLE_KEPT = 64;
 export const SURPLUS_TIMEOUT = 5_000;
 /** The most dials to one member at a time. */
 export const DIALS_MAX = 4;
+/**
+ * The most waiting calls that get a connection in one turn of the event loop. A starved process
+ * would otherwise make its turns ever longer, and an extend needs several of them.
+ */
+export const STARTS_MAX = 16;
 /** How long a hello may be unanswered before the next endpoint gets one too. */
 export const HEAD_START = 500;
 /** Calls share a hello that is younger than this. */
