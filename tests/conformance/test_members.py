@@ -34,7 +34,9 @@ async def fill(stack: contextlib.AsyncExitStack, server: Server) -> None:
 
 
 @overlap()
-@pytest.mark.parametrize("op", ["lead", "acquire", pytest.param("watch", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "op", ["lead", *(pytest.param(op, marks=pytest.mark.slow) for op in ("acquire", "watch"))]
+)
 async def test_holder_outlasts_a_full_member(
     driver: Driver, starting_few: asyncio.Semaphore, op: str
 ) -> None:
