@@ -67,7 +67,7 @@ func (c *call) run(ctx context.Context) *attempt {
 		}
 		select {
 		case <-ctx.Done():
-		case <-clock.WakeAfter(min(c.startAt(), c.deadline) - now):
+		case <-c.wakeAfter(min(c.startAt(), c.deadline) - now):
 		case a := <-c.finished:
 			c.inFlight = slices.DeleteFunc(c.inFlight, func(other *attempt) bool { return other == a })
 			if a.err == nil {
@@ -89,6 +89,15 @@ func (c *call) run(ctx context.Context) *attempt {
 		}
 	}
 	return nil
+}
+
+// wakeAfter spares a waiting acquire the frequent checks for a suspend. No belief depends on them,
+// and those of a thousand waiters would take processor time from the extends.
+func (c *call) wakeAfter(d time.Duration) <-chan time.Time {
+	if c.path == pathAcquire && c.failures == 0 {
+		return time.After(min(d, clock.DozeInterval))
+	}
+	return clock.WakeAfter(d)
 }
 
 // abandonAttempts closes the attempts in flight, except for claims that were sent. Closing a

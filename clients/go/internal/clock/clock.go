@@ -21,7 +21,8 @@ const (
 	driftMax = 100 * time.Microsecond
 	// Go's timers stop during a suspend, so a sleeper reads the clock at least this often.
 	pollInterval = 250 * time.Millisecond
-	dozeInterval = 5 * time.Second
+	// DozeInterval replaces pollInterval where no lease depends on the sleeper.
+	DozeInterval = 5 * time.Second
 )
 
 type sample struct {
@@ -88,7 +89,7 @@ func SleepUntil(ctx context.Context, t Instant) bool { return sleep(ctx, t, poll
 
 // Doze is SleepUntil for a sleeper that may wake a few seconds late after a suspend. Thousands of
 // other sleepers would keep a processor busy.
-func Doze(ctx context.Context, t Instant) bool { return sleep(ctx, t, dozeInterval) }
+func Doze(ctx context.Context, t Instant) bool { return sleep(ctx, t, DozeInterval) }
 
 func sleep(ctx context.Context, t Instant, interval time.Duration) bool {
 	for ctx.Err() == nil {
