@@ -1,6 +1,7 @@
 package kubelock_test
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"os"
@@ -23,17 +24,30 @@ func Example() {
 		log.Fatal(err)
 	}
 	lock := kubelock.New(client, "controller/leader", os.Getenv("POD_NAME"))
-	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
-		Lock:          lock,
-		LeaseDuration: 15 * time.Second,
-		RenewDeadline: 10 * time.Second,
-		RetryPeriod:   2 * time.Second,
+	// client-go releases as soon as its context ends, so a leader ends that only after its work.
+	electing, resign := context.WithCancel(context.Background())
+	postponeResign := context.AfterFunc(ctx, resign)
+	leaderelection.RunOrDie(electing, leaderelection.LeaderElectionConfig{
+		Lock:            lock,
+		ReleaseOnCancel: true,
+		LeaseDuration:   15 * time.Second,
+		RenewDeadline:   10 * time.Second,
+		RetryPeriod:     2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{
-			OnStartedLeading: func(ctx context.Context) {
+			OnStartedLeading: func(context.Context) {
+				if !postponeResign() {
+					return // SIGTERM came first.
+				}
+				defer resign()
 				lease := lock.Lease()
-				context.AfterFunc(lease.Context(), func() { log.Fatal(lease.Err()) })
+				go func() {
+					<-lease.Ending()
+					if electing.Err() == nil { // The work still runs.
+						log.Fatal(cmp.Or(lease.Err(), tenure.ErrRevoked))
+					}
+				}()
 				log.Print("leads with token ", lease.Token())
-				<-ctx.Done() // Run the controllers here.
+				<-ctx.Done() // Run the controllers here, and return when they have stopped.
 			},
 			OnStoppedLeading: func() { log.Print("stopped") },
 		},

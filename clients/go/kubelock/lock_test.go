@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"os"
-	"os/exec"
 	"slices"
+	"syscall"
 	"testing"
+	"time"
 
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
@@ -62,17 +62,40 @@ func TestProcessWithOurIdentityKeepsItsLease(t *testing.T) {
 	replaceProcess(newRig(t), "a", "tenure:a")
 }
 
-// replaceProcess lets the example lead as "a", and kills it once a follower has seen it.
+func TestExampleReleasesAtSIGTERM(t *testing.T) {
+	r := newRig(t)
+	process := r.startExample()
+	r.check(process.Process.Signal(syscall.SIGTERM))
+	r.check(process.Wait())
+	r.await("the end of the grant", func() bool { return r.state().Held == nil })
+	r.expectEnd("released")
+}
+
+func TestExampleExitsWhileItsRevokedLeaseStillStands(t *testing.T) {
+	r := newRig(t)
+	process := r.startExample()
+	r.revoke()
+	if err := process.Wait(); process.ProcessState.ExitCode() != 1 {
+		t.Fatalf("the example has ended with %v", err)
+	}
+	// client-go notices a revoke only when 5 s or less are left.
+	if held := r.state().Held; held == nil || held.Remaining.Duration() < 5*time.Second {
+		t.Fatalf("the example has ended late, and the grant is %+v", held)
+	}
+}
+
+func TestExampleExitsAfterALoss(t *testing.T) {
+	r := newRig(t)
+	process := r.startExample()
+	r.revoke("--now")
+	if err := process.Wait(); process.ProcessState.ExitCode() != 1 {
+		t.Fatalf("the example has ended with %v", err)
+	}
+}
+
+// replaceProcess lets the example lead, and kills it once a follower has seen it.
 func replaceProcess(r rig, follower, seenLeader string) {
-	process := exec.Command(os.Args[0])
-	process.Env = []string{"KUBELOCK_EXAMPLE=1", "POD_NAME=a", "TENURE_ENDPOINTS=" + r.endpoint}
-	r.check(process.Start())
-	r.Cleanup(func() { _, _ = process.Process.Kill(), process.Wait() })
-	observer := r.connect()
-	r.await("the process to lead", func() bool {
-		state, err := observer.Get(context.Background(), leaseName)
-		return err == nil && state.Held != nil
-	})
+	process := r.startExample()
 	next := r.startFollower(follower, nil)
 	if leader := next.GetLeader(); leader != seenLeader {
 		r.Fatalf("the leader is %q", leader)

@@ -1,6 +1,7 @@
 package kubelock_test
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"io"
@@ -89,12 +90,39 @@ func (r rig) connect() *tenure.Client {
 	return client
 }
 
+// startExample returns when the example leads as "a", in a process of its own.
+func (r rig) startExample() *exec.Cmd {
+	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
+	process := exec.CommandContext(ctx, os.Args[0])
+	process.Env = []string{"KUBELOCK_EXAMPLE=1", "POD_NAME=a", "TENURE_ENDPOINTS=" + r.endpoint}
+	r.Cleanup(func() {
+		cancel()
+		_ = process.Wait()
+	})
+	stderr, err := process.StderrPipe()
+	r.check(err)
+	r.check(process.Start())
+	for lines := bufio.NewScanner(stderr); !strings.Contains(lines.Text(), "leads with token"); {
+		if !lines.Scan() {
+			r.Fatal("the example has ended without leading")
+		}
+	}
+	return process
+}
+
+func (r rig) state() tenure.State {
+	r.Helper()
+	client := r.connect()
+	defer client.Close()
+	state, err := client.Get(context.Background(), leaseName)
+	r.check(err)
+	return state
+}
+
 // expectEnd checks why the last grant ended.
 func (r rig) expectEnd(why string) {
 	r.Helper()
-	state, err := r.connect().Get(context.Background(), leaseName)
-	r.check(err)
-	if state.LastEnd == nil || state.LastEnd.Why != why {
+	if state := r.state(); state.LastEnd == nil || state.LastEnd.Why != why {
 		r.Fatalf("the last grant ended with %+v, want %s", state.LastEnd, why)
 	}
 }
