@@ -69,7 +69,9 @@ def events(call: Request, kind: str) -> list[str]:
 
 
 @contextlib.asynccontextmanager
-async def start_holder(driver: Driver) -> AsyncIterator[tuple[Server, Client]]:
+async def start_holder(
+    driver: Driver, ttl_ms: int = HELD_TTL_MS
+) -> AsyncIterator[tuple[Server, Client]]:
     async with start_case(driver, asyncio.Semaphore(), TIME_LIMIT_SECONDS) as case:
         server = Server(await case.new_cluster(secure=True))
         client = await case.new_client(
@@ -78,7 +80,7 @@ async def start_holder(driver: Driver) -> AsyncIterator[tuple[Server, Client]]:
             TENURE_TOKEN_FILE=str(server.tenure.token_file),
             LD_PRELOAD="",  # The faulty clocks cost CPU time.
         )
-        guard = await client.take("acquire", name="held", ttl_ms=HELD_TTL_MS)
+        guard = await client.take("acquire", name="held", ttl_ms=ttl_ms)
         yield server, client
         assert await client.is_held(guard), f"the held lease is lost: {client.logged[:5]}"
         assert (await server.held("held")).get("token") == guard.token
@@ -142,7 +144,8 @@ def test_schedules_due_at_once(driver: Driver, loop: Loop, figures: list[str]) -
     count = 3_000 if driver.name == "node" else 10_000
 
     async def test() -> None:
-        async with start_holder(driver) as (server, client):
+        # This load lasts long enough for several extends of the default ttl.
+        async with start_holder(driver, TTL_MS) as (server, client):
             # A schedule that starts after its time waits for the next day. Threads start slowly.
             notice = timedelta(seconds=90 if driver.name == "python-sync" else 15)
             due = (datetime.now(UTC) + notice).replace(second=0, microsecond=0)
