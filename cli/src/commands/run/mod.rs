@@ -197,7 +197,7 @@ fn conclude(
     });
     report.exit_code = exit.shell_code();
     if args.repeat && report.outcome == Outcome::Failed {
-        say(format!("the command exited with {}", report.exit_code));
+        say(format!("job {} failed: the command exited with {}", quoted_list(&args.names), report.exit_code));
     }
     if args.repeat && report.interrupted && report.command_exit_code == Some(0) {
         say("a signal interrupted the command, so this run is no success");

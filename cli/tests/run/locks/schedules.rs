@@ -112,7 +112,7 @@ fn catching_up_needs_an_earlier_report_and_has_a_limit() {
     stays("--catch-up 3h job", "true", "it has not run with this schedule before");
     daily.report(&node, 2, "succeeded");
     stays("job", "true", "the limit for catching up is 1h");
-    stays("--catch-up 3h job", "exit 7", "the command exited with 7");
+    stays("--catch-up 3h job", "exit 7", "job \"job\" failed: the command exited with 7");
     stays("--catch-up 3h job", "echo began; sleep 600", "began");
     stays("--catch-up 3h job", "true", "\"succeeded\"");
     stays("--catch-up 3h job", "true", "\"skipped\"");
