@@ -8,7 +8,9 @@
 execute() { # statement, value of :'key'
   # With a trap, the shell waits for psql. If psql were killed, its statement would outlive the lease.
   trap 'exit 143' TERM
-  echo "$1" | psql -Xq -v ON_ERROR_STOP=1 -v token="$TENURE_TOKEN" -v key="${2-}" "$DATABASE_URL" || exit
+  echo "$1" | psql -Xq -v ON_ERROR_STOP=1 -v token="$TENURE_TOKEN" -v key="${2-}" "$DATABASE_URL" && return
+  echo "the work under $TENURE_LEASE failed" >&2
+  exit 1
 }
 
 serve() {
@@ -18,7 +20,7 @@ serve() {
   # `tenure run` exits after one term. This loop does what Restart=always does under systemd.
   while :; do
     tenure run --standby billing/leader -- "$0" sweep &
-    wait $! || echo "billing/leader ended with code $?" >&2
+    wait $!
     sleep 2 &
     wait $!
   done
@@ -27,7 +29,8 @@ serve() {
 case "${1:-serve}" in
   serve) serve ;;
   charge)
-    tenure run --timeout 30s "billing/account/${2:?name an account}" -- "$0" debit "$2" && exit
+    lease="billing/account/${2:?name an account}"
+    tenure run --timeout 30s --patience 30s "$lease" -- "$0" debit "$2" && exit
     echo "the charge of $2 failed: exit code $?" >&2
     exit 1
     ;;

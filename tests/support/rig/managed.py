@@ -12,8 +12,7 @@ from .waiting import until
 
 #: Real members have machines of their own. Here, busy applications would starve the threads that
 #: serve clients, which lower their own priority. Without root, `nice` only prints a warning.
-#: Linux may share the processors by session, so each member gets one, and ends with its parent.
-PROGRAM = ("nice", "-n", "-2", "setsid", "setpriv", "--pdeathsig=KILL", TENURE_BIN)
+PROGRAM = ("nice", "-n", "-2", TENURE_BIN)
 
 
 class Managed(Cluster):

@@ -8,7 +8,7 @@ from .service import PROGRAMS
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--seeds", default="0", help="a seed, or a range without its end: 0..20")
-    parser.addoption("--at-once", type=int, default=4, help="how many seeds run at a time")
+    parser.addoption("--at-once", type=int, default=3, help="how many seeds run at a time")
     parser.addoption("--events", default=",".join(EVENTS), help="default: %(default)s")
     parser.addoption("--languages", default=",".join(PROGRAMS), help="default: %(default)s")
 

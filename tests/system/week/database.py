@@ -46,11 +46,8 @@ class AuditedDatabase:
         self.sections()
         return next((it for it in self._running.values() if it.lease == lease), None)
 
-    def block(self, replica: str, *leases: str) -> psycopg.Connection:
-        """Blocks the replica's statements under these leases until the connection is closed."""
+    def block(self, replica: str, lease: str) -> psycopg.Connection:
+        """Blocks the replica's statements under this lease until the connection is closed."""
         connection = psycopg.connect(self.url, autocommit=True)
-        for lease in leases:
-            connection.execute(
-                "SELECT pg_advisory_lock(hashtext(%s), hashtext(%s))", [replica, lease]
-            )
+        connection.execute("SELECT pg_advisory_lock(hashtext(%s), hashtext(%s))", [replica, lease])
         return connection

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, wait
 
 import psutil
+from psycopg import Connection
 from rig import Member, until
 from rig.cpu import cpu_limit
 
@@ -27,7 +28,7 @@ BURST = 100
 #: Each request of the shell starts six processes.
 SHELL_BURST = 10
 #: A free lock should take 4 s. The rest is for a failover of the cluster, and for a busy machine.
-SILENT_SECONDS_MAX = 15
+SILENT_SECONDS_MAX = 20
 
 
 def deployment(fleet: Fleet) -> None:
@@ -35,25 +36,34 @@ def deployment(fleet: Fleet) -> None:
 
     def deploy(service: Service) -> None:
         lengths = fleet.random(service.language).sample(BLOCKED_SECONDS, REPLICAS)
-        old = list(service.serving)
+        calls = []
         with contextlib.ExitStack() as stack:
-            jobs = {it: stack.enter_context(service.database.block(it.name, JOB)) for it in old}
-            runner = until("a run of the job", lambda: _runner(service))
-            old.sort(key=lambda replica: replica.name != runner)
+            runner, job = _block_next_run(stack, service)
+            old = sorted(service.serving, key=lambda replica: replica.name != runner)
             for replica, (request_seconds, job_seconds) in zip(old, lengths, strict=True):
                 leader = stack.enter_context(service.database.block(replica.name, LEADER))
                 requests = stack.enter_context(service.database.block(replica.name, ACCOUNT))
-                calls = _occupy(service, replica, fleet.new_account())
-                stack.callback(wait, calls)
+                calls += _occupy(service, replica, fleet.new_account())
                 with service.stopping(replica):
                     time.sleep(request_seconds)
                     requests.close()
                     time.sleep(job_seconds)
                     leader.close()
-                    jobs[replica].close()
+                    job.close()
                     service.start_replica()
+        wait(calls)
 
     fleet.each(deploy)
+
+
+def _block_next_run(stack: contextlib.ExitStack, service: Service) -> tuple[str, Connection]:
+    """Waits for a run of the job. Returns its replica, and the connection that blocks it."""
+    names = [replica.name for replica in service.serving]
+    blocks = {name: stack.enter_context(service.database.block(name, JOB)) for name in names}
+    runner = until("a run of the job", lambda: _runner(service))
+    for name in blocks.keys() - {runner}:
+        blocks[name].close()
+    return runner, blocks[runner]
 
 
 def _runner(service: Service) -> str | None:

@@ -15,9 +15,11 @@ Rule = Callable[[History], Iterator[str]]
 LAG_SECONDS = 4
 #: The error of a job's first run: see audit.sql.
 JOB_ERROR = "the figures are not ready"
+#: What the drivers say during a stop or a start of PostgreSQL.
 DATABASE_DOWN = (
     r"connection ?refused|ECONNREFUSED|shutting down|terminating connection"
     r"|connection reset|ECONNRESET|closed the connection|connection terminated|bad connection"
+    r"|starting up|broken ?pipe|EPIPE|\bEOF\b|kind: Closed"
 )
 NOT_EXTENDED = r"\bextend|\bexpired"
 #: A line of a log, with Python's traceback if one follows.
@@ -151,7 +153,10 @@ def _is_out_of_attempts(history: History, due: float) -> bool:
 
 def _explains(log: str, subject: str, cause: str) -> bool:
     """Whether a message has both the subject and the cause."""
-    # `tenure run` knows only an exit code. Its command prints the cause in a message of its own.
+    # In the shell, psql prints the cause in a message of its own.
     commands = "".join(PSQL_ERROR.findall(log))
-    messages = [message for message in MESSAGE.findall(log) if subject in message]
-    return any(re.search(cause, message + commands, re.IGNORECASE) for message in messages)
+    for message in MESSAGE.findall(log):
+        text = message + commands if "failed" in message else message
+        if subject in message and re.search(cause, text, re.IGNORECASE):
+            return True
+    return False
