@@ -1,6 +1,6 @@
 # `just verify` only reads; `just fix` writes.
 
-export PATH := env_var("PATH") + ":" + justfile_directory() + "/target/tools/nextest/bin"
+export PATH := env_var("PATH") + ":" + justfile_directory() + "/target/tools/cargo-nextest/bin"
 
 verify:
     ./test --ci

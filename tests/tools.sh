@@ -2,7 +2,7 @@
 # Finds and installs what the stages of ./test need. Only Debian packages go outside target/.
 
 # The Rust programs that go into target/tools, with their versions.
-declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.143 [mdbook]=0.5)
+declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.132 [mdbook]=0.5)
 # What the user has to install.
 declare -A instructions=(
   [cargo]=https://rustup.rs
@@ -76,13 +76,11 @@ provide() {
 } >&2
 
 install_tool() { # name, version
-  if [ "$1" = cargo-nextest ]; then
-    cargo install --locked --quiet --debug --root target/tools/nextest "$1@$2"
-  elif has_package micromamba; then
+  if has_package micromamba; then
     micromamba create --yes --quiet --prefix "$PWD/target/tools/$1" --override-channels --channel conda-forge "$1=$2"
   else
     echo "building $1; with micromamba (https://mamba.readthedocs.io), it would be downloaded"
-    cargo install --locked --quiet --debug --root "target/tools/$1" "$1@^$2"
+    cargo install --locked --quiet --debug --root "target/tools/$1" "$1@=$2"
   fi
 }
 
@@ -99,4 +97,4 @@ with_postgresql() ( # version, command
   PATH=$folder/postgresql/bin:$PATH "${@:2}"
 )
 
-export PATH=$PATH:$PWD/target/tools/nextest/bin:$PWD/target/tools/mdbook/bin:$PWD/target/tools/cargo-deny/bin
+export PATH=$PATH:$PWD/target/tools/cargo-nextest/bin:$PWD/target/tools/mdbook/bin:$PWD/target/tools/cargo-deny/bin
