@@ -89,6 +89,9 @@ pub(crate) fn http(limits: PortLimits) -> Builder<TokioExecutor> {
         // Calls that time out in a pause arrive together with their resets. By default, h2 closes the
         // connection after 20 of them. They take no more memory than as many open streams.
         .max_pending_accept_reset_streams(limits.streams_max as usize)
+        // jetcd sends a watch's request after it has cancelled the stream, and h2 answers with a
+        // reset. By default, it closes the connection after 1,024. `read_budget` limits floods instead.
+        .max_local_error_reset_streams(None)
         .max_header_list_size(HTTP2_DECODED_BYTES_MAX)
         .keep_alive_interval(Duration::from_secs(20))
         .keep_alive_timeout(Duration::from_secs(20));

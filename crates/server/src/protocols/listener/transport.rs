@@ -3,13 +3,14 @@
 //! * It fails once the CA of the client's certificate is retired. This ends every protocol alike,
 //!   with its waits and watches.
 //! * It reports the progress of responses to the connection's [`Activity`].
+//! * It stops reading from an HTTP/2 client that does not read ([`ReadBudget`]).
 //! * It replaces hyper's bare error responses ([`crate::protocols::head`]).
 
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
@@ -17,6 +18,7 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::handshake::send_and_close;
+use super::read_budget::ReadBudget;
 use crate::connection_limit::Permit;
 use crate::log::LogLimiter;
 use crate::protocols::activity::Activity;
@@ -35,6 +37,7 @@ pub(crate) struct Transport<S> {
     permit: Arc<Permit>,
     /// Whether the last write found the socket full.
     is_blocked: bool,
+    read_budget: ReadBudget,
     /// Completes when the CA of the client's certificate is retired. `None` without a certificate.
     retired: Option<BoxFuture<'static, ()>>,
 }
@@ -49,7 +52,14 @@ enum State<S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Transport<S> {
     pub(crate) fn new(stream: S, activity: Arc<Activity>, permit: Arc<Permit>) -> Transport<S> {
-        Transport { state: State::Open(stream), activity, permit, is_blocked: false, retired: None }
+        Transport {
+            state: State::Open(stream),
+            activity,
+            permit,
+            is_blocked: false,
+            read_budget: ReadBudget::NEW,
+            retired: None,
+        }
     }
 
     /// Ends the connection once `issuer` is retired.
@@ -91,7 +101,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Transport<S> {
         }
     }
 
-    fn record_write(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+    fn record_write(
+        &mut self,
+        cx: &Context<'_>,
+        written: Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        if self.is_blocked && written.is_ready() {
+            self.read_budget.on_unblocked(cx);
+        }
         let is_progress = matches!(written, Poll::Ready(Ok(PROGRESS_BYTES_MIN..)));
         if is_progress || written.is_pending() != self.is_blocked {
             self.is_blocked = written.is_pending();
@@ -107,7 +124,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> AsyncRead for Transport
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.stream(cx)?.map_or(Poll::Ready(Ok(())), |stream| stream.poll_read(cx, buf))
+        let is_blocked = self.is_blocked;
+        ready!(self.read_budget.poll_ready(cx, is_blocked));
+        let Some(stream) = self.stream(cx)? else { return Poll::Ready(Ok(())) };
+        let filled = buf.filled().len();
+        ready!(stream.poll_read(cx, buf))?;
+        self.read_budget.record(&buf.filled()[filled..]);
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -116,7 +139,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> AsyncWrite for Transpor
         self.explain(buf);
         let Some(stream) = self.stream(cx)? else { return Poll::Ready(Ok(buf.len())) };
         let written = stream.poll_write(cx, buf);
-        self.record_write(written)
+        self.record_write(cx, written)
     }
 
     fn poll_write_vectored(
@@ -128,7 +151,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> AsyncWrite for Transpor
         self.explain(first);
         let Some(stream) = self.stream(cx)? else { return Poll::Ready(Ok(first.len())) };
         let written = stream.poll_write_vectored(cx, bufs);
-        self.record_write(written)
+        self.record_write(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -138,7 +161,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> AsyncWrite for Transpor
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Some(stream) = self.stream(cx)? else { return Poll::Ready(Ok(())) };
         let flushed = stream.poll_flush(cx);
-        self.record_write(flushed.map_ok(|()| 0)).map_ok(drop)
+        self.record_write(cx, flushed.map_ok(|()| 0)).map_ok(drop)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
