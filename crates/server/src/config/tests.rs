@@ -2,6 +2,7 @@
 
 mod conflicts;
 mod properties;
+mod secrets;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};

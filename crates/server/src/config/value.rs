@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use input::duration::GoDuration;
@@ -46,10 +46,16 @@ impl RawValue {
     /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
         // Any part of a malformed URL may be the password.
-        if is_secret(key) || is_url(key) {
+        if is_secret(key) || is_url(key) || self.is_unmarked_content() {
             return "invalid (the value is not shown)".to_owned();
         }
         input::secret::hidden(&self.to_string()).into_owned()
+    }
+
+    /// Whether this is a file's content in which `input::secret` finds nothing to hide, such as Base64.
+    fn is_unmarked_content(&self) -> bool {
+        self.words()
+            .is_some_and(|text| input::path::is_content(Path::new(text)) && !input::secret::is_in(text))
     }
 
     pub(super) fn words(&self) -> Option<&str> {
@@ -119,7 +125,9 @@ pub(super) fn path(raw: &RawValue) -> ParseResult<PathBuf> {
         return Err("a path: the URL of a database belongs in --store or store.url".to_owned());
     }
     match raw {
-        RawValue::Text(text) | RawValue::Word(text) if input::secret::is_in(text) => {
+        RawValue::Text(text) | RawValue::Word(text)
+            if input::secret::is_in(text) || raw.is_unmarked_content() =>
+        {
             Err("the path of the file, not its contents".to_owned())
         }
         RawValue::Path(path) if !path.as_os_str().is_empty() => Ok(path.clone()),
