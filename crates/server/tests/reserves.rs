@@ -60,6 +60,26 @@ fn leaked_connections_leave_a_reserve() {
 }
 
 #[test]
+fn holder_extends_and_releases_beyond_the_limits() {
+    for member in [Guarded::start_with(CONFIG), with_small_default()] {
+        let token = member.token("billing", "app", &json!({"namespace": "default"})).1;
+        let granted = member.claim(&token, "default", "billing", "a");
+        let grant = json!({"name": "billing", "token": granted.json()["token"], "instance": "7"});
+        until("other connections close", || member.server().connections() == 0);
+        let _sessions: Vec<_> = (0..21).map(|_| member.session(&token)).collect();
+
+        let hello =
+            format!("GET /v1/hello HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n");
+        let welcome = http(member.server().address(), &hello);
+        assert!(welcome.status == 200 && welcome.head.contains("connection: close"), "{welcome:?}");
+        assert_eq!(member.post(None, "/v1/extend", &grant).status, 401);
+        assert_eq!(member.post(Some(&token), "/v1/extend", &grant).status, 200);
+        assert_eq!(member.post(Some(&token), "/v1/release", &grant).status, 200);
+        assert_eq!(member.claim(&token, "default", "billing", "b").problem().1, "overloaded");
+    }
+}
+
+#[test]
 fn operator_is_served_despite_its_own_leak() {
     let member = with_small_default();
     let _leaked: Vec<_> = (0..21).map(|_| member.session(&member.admin)).collect();

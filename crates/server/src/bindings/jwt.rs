@@ -38,6 +38,16 @@ impl Claims {
         (self.exp as u64).saturating_sub(1)
     }
 
+    fn check_dates(&self, now: u64) -> Result<(), Mismatch> {
+        if now > self.until() {
+            return Err(Mismatch::Expired);
+        }
+        if [self.nbf, self.iat].into_iter().flatten().any(|start| start as u64 > now + SKEW_MAX) {
+            return Err(Mismatch::Early);
+        }
+        Ok(())
+    }
+
     pub(super) fn lifetime(&self, now: u64) -> u64 {
         (self.exp as u64).saturating_sub(self.iat.map_or(now, |issued| issued as u64))
     }
@@ -53,19 +63,19 @@ pub(super) fn verify(
     let TokenData::<Claims> { header, claims } = insecure_decode(token).map_err(|_| {
         Invalid("the JWT is malformed, has an unknown algorithm, or lacks iss, sub, aud or exp")
     })?;
-    let issuer = issuers.get(&claims.iss).ok_or_else(|| Mismatch::Matches {
-        count: 0,
-        identity: format!("the issuer {}", input::message::clean(&claims.iss)),
-    })?;
+    let issuer =
+        issuers.get(&claims.iss).ok_or_else(|| Mismatch::Issuer(input::message::clean(&claims.iss)))?;
     if header.alg.family() == AlgorithmFamily::Hmac {
         return Err(Invalid("the JWT's algorithm is not asymmetric"));
     }
-    if now > claims.until() {
-        return Err(Invalid("the JWT has expired"));
-    }
-    if [claims.nbf, claims.iat].into_iter().flatten().any(|start| start as u64 > now + SKEW_MAX) {
-        return Err(Invalid("the JWT is not valid yet: check the clocks"));
-    }
+    let dates = claims.check_dates(now);
+    let keys = match issuer.keys(header.kid.as_deref()) {
+        // No key could make this token valid, so its client must not wait for the issuer.
+        Err(_) if dates.is_err() => {
+            return Err(Invalid("the JWT has an unknown key, and has expired or is not valid yet"));
+        }
+        keys => keys?,
+    };
     signatures::install();
     let mut validation = Validation::new(header.alg);
     // The expiry is checked above, without a leeway, and the audience by each binding.
@@ -75,8 +85,8 @@ pub(super) fn verify(
         key.jwk.common.key_algorithm.is_none_or(|only| only == header.alg.into())
             && jsonwebtoken::decode::<IgnoredAny>(token, &key.public, &validation).is_ok()
     };
-    if !issuer.keys(header.kid.as_deref())?.iter().any(has_signed) {
+    if !keys.iter().any(has_signed) {
         return Err(Invalid("the JWT's signature or algorithm does not fit its key"));
     }
-    Ok(claims)
+    dates.map(|()| claims)
 }

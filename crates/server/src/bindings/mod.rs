@@ -52,10 +52,31 @@ pub(crate) enum Mismatch {
     KeyPending,
     #[error("{0}")]
     Invalid(&'static str),
+    #[error("0 bindings match the issuer {0}, but exactly one must")]
+    Issuer(String),
+    #[error(
+        "the JWT has expired: get a new one. A running client reads it from the file in TENURE_TOKEN_FILE"
+    )]
+    Expired,
+    #[error("the JWT is not valid yet: check the clocks")]
+    Early,
     #[error("{count} bindings match {identity}, but exactly one must")]
     Matches { count: usize, identity: String },
     #[error("the JWT lasts {seconds} s, and the limit is {max} s: shorten it, or raise lifetime_max")]
     Lifetime { seconds: u64, max: u64 },
+}
+
+impl Mismatch {
+    /// Whether a trusted issuer or CA has signed the identity. Only then may the caller learn the
+    /// cause. Other callers could use it to explore the bindings.
+    pub(crate) fn is_verified(&self) -> bool {
+        match self {
+            Mismatch::Expired | Mismatch::Early | Mismatch::Matches { .. } | Mismatch::Lifetime { .. } => {
+                true
+            }
+            Mismatch::KeyPending | Mismatch::Invalid(_) | Mismatch::Issuer(_) => false,
+        }
+    }
 }
 
 impl Bindings {

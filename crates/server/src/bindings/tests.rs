@@ -71,6 +71,22 @@ fn jwt_needs_every_part_to_fit() {
 }
 
 #[test]
+fn only_a_signed_jwt_learns_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let bindings = two_issuers(folder.path());
+    let error = |signer, changes: &Value| bindings.of_jwt(&token(signer, changes), NOW).unwrap_err();
+    for mut changes in
+        [json!({"exp": NOW}), json!({"nbf": 2 * NOW}), json!({"exp": 2 * NOW}), json!({"aud": "x"})]
+    {
+        changes["kid"] = json!("1");
+        assert!(error(1, &changes).is_verified(), "{changes}");
+        assert!(!error(2, &changes).is_verified(), "{changes}");
+    }
+    assert!(!error(1, &json!({"iss": "c"})).is_verified());
+    assert!(matches!(error(3, &json!({"exp": NOW})), Mismatch::Invalid(_)), "it waits for no key");
+}
+
+#[test]
 fn unknown_key_is_pending_until_the_issuer_was_asked() {
     let folder = tempfile::tempdir().unwrap();
     let bindings = two_issuers(folder.path());

@@ -41,7 +41,7 @@ pub(crate) struct AccessControl {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AccessDenied {
     /// The caller's credential is no longer valid.
-    Unknown,
+    Ended(Source),
     /// The caller's role does not allow the operation.
     Denied(Denial),
     /// The caller's claim rate is exceeded. Holds the time until the next claim is allowed.
@@ -204,7 +204,7 @@ impl AccessControl {
         scopes: &[Scope<'_>],
     ) -> Result<(), AccessDenied> {
         if !self.is_authenticated(caller) {
-            return Err(AccessDenied::Unknown);
+            return Err(AccessDenied::Ended(caller.principal.source));
         }
         for &scope in scopes {
             if let Err(denied) = authorize(&caller.principal, operation, scope) {

@@ -187,9 +187,7 @@ impl CredentialCache {
             Source::Token(id) => id,
             Source::Certificate { until } => return self.certified(until),
             Source::Jwt { until } => {
-                return self
-                    .certified(until)
-                    .or(Err(AuthFailure::Unbound(Mismatch::Invalid("the JWT has expired"))));
+                return self.certified(until).or(Err(AuthFailure::Unbound(Mismatch::Expired)));
             }
             Source::Unasked => return Ok(()),
         };

@@ -32,12 +32,15 @@ use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, Source};
 use crate::os::clock::wall_seconds;
-use crate::service::{Service, lookup_rate_exceeded, retry_after_ms, unauthenticated};
+use crate::service::{Service, lookup_rate_exceeded, refused_credential, retry_after_ms, unauthenticated};
 use crate::tls::{ClientCertificate, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
 /// `/v1/join` checks an invitation itself.
 const PUBLIC_PATHS: [&str; 4] = ["/v1/join", "/healthz", "/readyz", "/v1/openapi.json"];
+/// Paths that a holder needs to keep its lease or to hand it over. A full member still serves them.
+/// A client repeats its `hello` after a broken connection.
+const HOLDER_PATHS: [&str; 3] = ["/v1/extend", "/v1/release", "/v1/hello"];
 /// The header with the id of the cluster that a request is meant for.
 static CLUSTER_HEADER: HeaderName = HeaderName::from_static("tenure-cluster");
 const SCHEME: &str = "bearer ";
@@ -95,25 +98,12 @@ pub(super) async fn authenticate(
         return problem_as(StatusCode::MISDIRECTED_REQUEST, error);
     }
     let token = bearer(request.headers());
-    match principal_of(&protocols.service, token.as_deref(), peer, presented.as_deref()).await {
-        Ok(principal) => {
-            let caller = protocols.service.access_control.admit(principal, peer);
-            // This second check registers the credential's expiry with the cache.
-            if !protocols.service.access_control.is_authenticated(&caller) {
-                return refused();
-            }
-            if let Some(Err(why)) = request.extensions().get::<Arc<Permit>>().map(|it| it.assign(&caller)) {
-                return too_many_connections(why, request.version());
-            }
-            if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
-                activity.record_authentication();
-            }
-            request.extensions_mut().insert(Arc::new(caller));
-        }
+    let caller = match principal_of(&protocols.service, token.as_deref(), peer, presented.as_deref()).await {
+        Ok(principal) => protocols.service.access_control.admit(principal, peer),
         Err(AuthError::Unknown(why)) => {
-            let has_expired = matches!(why, AuthFailure::CertificateExpired);
+            let error = refused_credential(&why);
             protocols.service.access_control.audit_auth_failure(peer, why);
-            return if has_expired { expired() } else { refused() };
+            return challenge(error);
         }
         Err(AuthError::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
         Err(AuthError::NotYet) => {
@@ -126,8 +116,34 @@ pub(super) async fn authenticate(
             };
             return problem(Problem::new(Code::NoLeader, message).retry_after_ms(500));
         }
+    };
+    // This second check registers the credential's expiry with the cache.
+    if let Err(error) = protocols.service.reauthenticate(&caller) {
+        return challenge(error);
     }
-    next.run(request).await
+    let version = request.version();
+    let is_last = match count_connection(&request, &caller) {
+        Ok(is_last) => is_last,
+        Err(why) => return closing(too_many_connections(why), version),
+    };
+    if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
+        activity.record_authentication();
+    }
+    request.extensions_mut().insert(Arc::new(caller));
+    let response = next.run(request).await;
+    if is_last { closing(response, version) } else { response }
+}
+
+/// Counts the connection against the caller's application. Returns true for a holder's request beyond
+/// a limit. Its connection must then close, to make room for the next holder.
+fn count_connection(request: &Request, caller: &Caller) -> Result<bool, Exhausted> {
+    let Some(permit) = request.extensions().get::<Arc<Permit>>() else { return Ok(false) };
+    let counted = permit.assign(caller);
+    let is_beyond_limit = counted.is_err() || permit.beyond().is_some();
+    if is_beyond_limit && is_for_holders(request.uri().path()) {
+        return Ok(true);
+    }
+    counted.map(|()| false)
 }
 
 /// Whether the request is meant for another cluster. A connection pool or a load balancer can
@@ -141,6 +157,11 @@ fn is_misdirected(service: &Service, headers: &HeaderMap) -> bool {
 /// Whether a path needs no authentication.
 pub(super) fn is_public(path: &str) -> bool {
     PUBLIC_PATHS.contains(&path)
+}
+
+/// Whether a path is served beyond the limits on connections.
+pub(super) fn is_for_holders(path: &str) -> bool {
+    HOLDER_PATHS.contains(&path)
 }
 
 /// Authenticates a request from local state only, without a read barrier for an unknown token.
@@ -264,31 +285,23 @@ fn bearer(headers: &HeaderMap) -> Option<String> {
     Some(if is_bearer { text[SCHEME.len()..].to_owned() } else { String::new() })
 }
 
-fn too_many_connections(why: Exhausted, version: Version) -> Response {
+fn too_many_connections(why: Exhausted) -> Response {
     let message = format!(
         "{why}. Nothing was done; close unused clients, use another member, or raise limits.connections"
     );
     let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
-    let mut response = problem(Problem::new(Code::Overloaded, message).retry_after_ms(millis));
+    problem(Problem::new(Code::Overloaded, message).retry_after_ms(millis))
+}
+
+/// Makes `response` the last of an HTTP/1 connection.
+fn closing(mut response: Response, version: Version) -> Response {
     if version != Version::HTTP_2 {
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     }
     response
 }
 
-fn refused() -> Response {
-    unknown(unauthenticated())
-}
-
-/// The response for an expired certificate. Unlike other authentication errors, it names the cause,
-/// because the client can read the expiry of its own certificate anyway.
-fn expired() -> Response {
-    let message = "the client's certificate has expired by this member's clock, and no token was sent: use a new \
-         certificate or a token (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
-    unknown(Problem::new(Code::Unauthenticated, message))
-}
-
-fn unknown(why: Problem) -> Response {
+fn challenge(why: Problem) -> Response {
     let mut response = problem(why);
     response
         .headers_mut()

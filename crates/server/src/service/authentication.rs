@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 use api::wire::{Code, Problem};
 
 use super::Service;
-use crate::identity::{AccessControl, AuthFailure, Caller, Principal};
+use crate::bindings::Mismatch;
+use crate::identity::{AccessControl, AuthFailure, Caller, Principal, Source};
 
 impl Service {
     /// Sets the access control. By default, authentication is disabled.
@@ -69,7 +70,41 @@ impl Service {
     /// # Errors
     /// `unauthenticated`.
     pub(crate) fn reauthenticate(&self, caller: &Caller) -> Result<(), Problem> {
-        if self.access_control.is_authenticated(caller) { Ok(()) } else { Err(unauthenticated()) }
+        if self.access_control.is_authenticated(caller) {
+            Ok(())
+        } else {
+            Err(ended_credential(caller.principal.source))
+        }
+    }
+}
+
+/// The error for a credential that is refused. It names the cause only if a trusted issuer or CA has
+/// signed the credential.
+pub(crate) fn refused_credential(why: &AuthFailure) -> Problem {
+    match why {
+        AuthFailure::CertificateExpired => {
+            let message = "the client's certificate has expired by this member's clock, and no token was sent: use a new \
+                 certificate or a token (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
+            Problem::new(Code::Unauthenticated, message)
+        }
+        AuthFailure::Unbound(cause @ Mismatch::Matches { .. }) => {
+            let message =
+                format!("{cause}: use another credential, or ask an operator to change auth.bindings");
+            Problem::new(Code::Unauthenticated, message)
+        }
+        AuthFailure::Unbound(cause) if cause.is_verified() => {
+            Problem::new(Code::Unauthenticated, cause.to_string())
+        }
+        _ => unauthenticated(),
+    }
+}
+
+/// The error for a caller whose credential was valid earlier.
+pub(crate) fn ended_credential(source: Source) -> Problem {
+    match source {
+        Source::Jwt { .. } => refused_credential(&AuthFailure::Unbound(Mismatch::Expired)),
+        Source::Certificate { .. } => refused_credential(&AuthFailure::CertificateExpired),
+        Source::Token(_) | Source::Unasked => unauthenticated(),
     }
 }
 

@@ -50,7 +50,7 @@ use api::wire::{Call, Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Ttl};
 use replica::{Proposal, Status};
 
-pub(crate) use authentication::unauthenticated;
+pub(crate) use authentication::{ended_credential, refused_credential, unauthenticated};
 pub(crate) use backend::Backend;
 pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 pub(crate) use calls::by_name::NamedClaim;

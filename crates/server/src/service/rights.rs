@@ -6,7 +6,7 @@ use api::wire::{Call, ClaimAll, Code, ListJobs, NAMESPACE_DEFAULT, Problem, Rele
 use lease::{Filter, RETRY_AFTER_MIN, Ttl};
 use replica::shares::{Exhausted, Resource};
 
-use super::{Service, retry_after_ms, unauthenticated};
+use super::{Service, ended_credential, retry_after_ms};
 use crate::identity::{
     AccessDenied, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded, Operation, Scope,
 };
@@ -184,7 +184,7 @@ pub(super) fn exhausted(why: Exhausted) -> Problem {
 
 pub(super) fn denial(why: AccessDenied) -> Problem {
     match why {
-        AccessDenied::Unknown => unauthenticated(),
+        AccessDenied::Ended(source) => ended_credential(source),
         AccessDenied::Denied(denied) => Problem::new(Code::Forbidden, denied.to_string()),
         AccessDenied::RateExceeded(again) => {
             let millis = retry_after_ms(millis(again), rand::random());

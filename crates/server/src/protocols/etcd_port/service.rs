@@ -226,7 +226,7 @@ impl etcd::Service for EtcdService {
 
 fn access_error(why: AccessDenied) -> AccessError {
     match why {
-        AccessDenied::Unknown => AccessError::Invalid,
+        AccessDenied::Ended(_) => AccessError::Invalid,
         AccessDenied::Denied(_) => AccessError::Denied,
         AccessDenied::RateExceeded(_) | AccessDenied::InflightQuotaExceeded(_) => OVERLOADED,
     }

@@ -19,7 +19,7 @@ use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
 use crate::protocols::reply::{problem, reply};
 use crate::service::{
-    CANCEL_SLACK, CallResult, PendingWait, Service, bounds, stopping, unanswered, unauthenticated,
+    CANCEL_SLACK, CallResult, PendingWait, Service, bounds, ended_credential, stopping, unanswered,
 };
 
 /// Parses the query, builds a call from it and executes that.
@@ -105,7 +105,7 @@ pub(super) async fn answer_when_due(
         () = protocols.service.access_control.credential_ended(caller) => {
             // The client may return with a renewed credential.
             waiting.0.keep_place(Absence::Skipped);
-            Some(unauthenticated())
+            Some(ended_credential(caller.principal.source))
         }
         () = stopped(&mut stop) => {
             waiting.0.keep_place(Absence::Awaited);

@@ -33,7 +33,7 @@ use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
 use crate::protocols::reply::problem;
-use crate::service::{CallResult, Service, WatchHandle, stopping, unanswered, unauthenticated};
+use crate::service::{CallResult, Service, WatchHandle, ended_credential, stopping, unanswered};
 
 /// Events pulled at a time.
 const PULL: usize = 256;
@@ -150,7 +150,7 @@ impl EventStream {
                     }
                     () = self.service.access_control.credential_ended(&self.caller) => {
                         self.watching = None;
-                        return Some(error_event(&unauthenticated()));
+                        return Some(error_event(&ended_credential(self.caller.principal.source)));
                     }
                 }
             }

@@ -1,18 +1,19 @@
 //! Overflow connections: a few connections are accepted beyond the limit. They let load balancers
-//! probe the member and operators manage it. Other clients get a proper error, even over TLS.
+//! probe the member, operators manage it, and holders keep their leases. Other requests get a proper
+//! error, even over TLS.
 //!
 //! ```text
 //! below the limit? ──yes──▶ served
 //!    │ no
 //!    ▼
-//! overflow permit (32)? ──yes──▶ public paths, operators, auditors: served; others: 503
+//! overflow permit (32)? ──yes──▶ public and holders' paths, operators, auditors: served; others: 503
 //!    │ no                        closed after 2 s, once pending requests are answered
 //!    ▼
 //! 503 in plain HTTP; a TLS port just closes the connection
 //! ```
 //!
 //! Operators must present a token or certificate. Without authentication, overflow connections
-//! serve only the public paths.
+//! serve only the public paths and those of holders.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ use lease::Ttl;
 use crate::connection_limit::Permit;
 use crate::log::LogLimiter;
 use crate::protocols::RouterState;
-use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_public};
+use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_for_holders, is_public};
 use crate::protocols::reply::problem;
 use crate::service::retry_after_ms;
 
@@ -62,7 +63,8 @@ fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
         let principal = authenticate_locally(&protocols.service, request);
         principal.is_some_and(|principal| principal.is_privileged())
     };
-    if is_public(request.uri().path()) || is_operators() {
+    let path = request.uri().path();
+    if is_public(path) || is_for_holders(path) || is_operators() {
         return None;
     }
     log_rejection(request.extensions().get::<ConnectionInfo>().map(|connection| connection.peer), limit);

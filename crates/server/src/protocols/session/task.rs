@@ -14,6 +14,7 @@ use replica::Absence;
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
 use super::{SessionTimeouts, call, claims_only};
+use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
 use crate::identity::{Caller, Source};
 use crate::protocols::websocket::{Phase, Protocol, Socket};
@@ -138,9 +139,10 @@ impl Session {
             Source::Certificate { .. } | Source::Unasked => {
                 self.drain(CERTIFICATE_ENDED, &Resumption::NewSession, RECONNECT_DELAY, now)
             }
-            Source::Token(_) | Source::Jwt { .. } => {
-                self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now)
+            Source::Jwt { .. } => {
+                self.drain(&Mismatch::Expired.to_string(), &Resumption::Never, RECONNECT_DELAY, now)
             }
+            Source::Token(_) => self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now),
         }
     }
 
