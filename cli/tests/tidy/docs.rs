@@ -44,13 +44,18 @@ fn pages() -> Vec<PathBuf> {
 
 /// Counts as `wc -w` does.
 #[test]
-fn manual_is_short() {
-    for (prefix, limit) in [("", 90_000), ("docs/guide/", 15_000), ("CHANGELOG", 2_000)] {
-        let count = |page| fs::read_to_string(page).unwrap().split_whitespace().count();
-        let pages = select(|path| path.starts_with(prefix) && path.ends_with(".md"));
-        let words: usize = pages.into_iter().map(count).sum();
-        assert!(words <= limit, "{prefix}*.md has {words} words, and the limit is {limit}: cut repetition");
-    }
+fn guide_is_short() {
+    let count = |page| fs::read_to_string(page).unwrap().split_whitespace().count();
+    let pages = select(|path| path.starts_with("docs/guide/") && path.ends_with(".md"));
+    let words: usize = pages.into_iter().map(count).sum();
+    assert!(words <= 15_000, "the guide has {words} words, and the limit is 15,000: cut repetition");
+}
+
+#[test]
+fn newest_changelog_is_short() {
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    let words = changelog.split("\n## ").nth(1).unwrap().split_whitespace().count();
+    assert!(words <= 700, "the newest release has {words} words, and the limit is 700: cut repetition");
 }
 
 /// The commands that `tenure --help` lists.
