@@ -81,10 +81,10 @@ part cuts "$faults" 'torture_optimized cuts --runs 3'
 
 # Aliases for tests that the parts above include.
 part python "$py" 'tests/pytest clients/python/tests'
-part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,order}.py -m "not slow"'
+part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,order,silence,members,secrets}.py -m "not slow"'
 part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tables}.py'
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
-part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m slow; clients/node/run consumers'
+part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'
 part released "$clients postgresql" 'tests/pytest tests/released -m "not slow"'
 part packages python3-venv 'package_crates --no-verify; tests/pytest tests/released -m slow'
 part etcd "$etcd" 'tests/pytest tests/system/etcd -m "not slow"'
@@ -101,6 +101,7 @@ part peers "$peers" 'tests/pytest tests/system/peers'
 part recipes "$py postgresql redis-server" 'tests/pytest tests/system/recipes'
 part schedule "$clients root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
 part services "$clients" 'tests/pytest tests/system/services'
+part week "$clients postgresql" 'tests/pytest tests/system/week'
 
 # All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
 export TENURE_BIN=$PWD/target/debug/tenure
