@@ -86,7 +86,9 @@ export class ConnectionPool implements Owner {
   }
 
   keep(connection: Connection): number {
-    if (this.#open.signal.aborted || this.#idle.length >= IDLE_MAX) return 0;
+    if (this.#open.signal.aborted) return 0;
+    // An older connection makes room. After a timeout, an extend can use only the new one.
+    if (this.#idle.length >= IDLE_MAX) this.#idle.splice(IDLE_KEPT, 1)[0]?.socket.destroy();
     this.#idle.push(connection);
     // The caller first acts on its response. It may now hold a lease, or have an urgent request.
     if (this.#queues.some((queue) => queue.size > 0)) this.#dispatchLater();
