@@ -16,6 +16,9 @@ import (
 // unusable or slow, that function returns the last good list.
 func (c Config) endpointReader(first []*url.URL, source identitySource) func() []*url.URL {
 	loaded := refresh.Of(first)
+	hasNewScheme := func(endpoint *url.URL) bool {
+		return !slices.ContainsFunc(first, func(old *url.URL) bool { return old.Scheme == endpoint.Scheme })
+	}
 	load := func() ([]*url.URL, error) {
 		access, err := c.access.ReadAgain(c.Logger)
 		if err != nil {
@@ -25,7 +28,7 @@ func (c Config) endpointReader(first []*url.URL, source identitySource) func() [
 		if err == nil {
 			err = checkTokenTransport(source.token, endpoints)
 		}
-		if err == nil && slices.ContainsFunc(endpoints, usesTLS) != (source.tls != nil) {
+		if err == nil && slices.ContainsFunc(endpoints, hasNewScheme) {
 			err = errors.New("restart the program to turn TLS on or off")
 		}
 		if err != nil {
