@@ -159,7 +159,13 @@ func (c *Client) enter(ctx context.Context) (_ context.Context, leave func(), _ 
 		return nil, nil, &Error{Kind: ErrUnavailable, cause: ErrClosed}
 	}
 	c.tasks.Add(1)
-	ctx, cancel := c.untilClose(ctx)
+	// A waiter must not win the lease of a cancelled work, because Close would release it at once.
+	// The calls of such a work, and of its cleanup, may continue.
+	allowed := c.working
+	if c.working.Err() != nil || ctx.Value(anyLeaseKey{}) != nil {
+		allowed = c.open
+	}
+	ctx, cancel := endingWith(ctx, allowed, ErrClosed)
 	return ctx, func() { cancel(); c.tasks.Done() }, nil
 }
 

@@ -37,26 +37,29 @@ func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option)
 	if work == nil {
 		return invalid("bad_request", "Do needs a function, but got nil")
 	}
-	call, end, err := c.beginJob(ctx)
-	if err != nil {
-		return err
+	// While Close waits for a cancelled work, the cleanup of that work may still need a lock.
+	allowed := c.open
+	if c.beginWork() {
+		defer c.works.Done()
+		allowed = c.working
 	}
-	defer end()
-	lease, err := c.Lock(call.ctx, name, opts...)
+	waiting, stop := endingWith(ctx, allowed, ErrClosed)
+	defer stop()
+	lease, err := c.Lock(waiting, name, opts...)
 	if err != nil {
 		return err
 	}
 	closed := lease.lostBy(ErrClosed)
-	ctx, cancel := endingWith(ctx, c.working, closed)
+	ctx, cancel := endingWith(ctx, allowed, closed)
 	defer cancel()
 	ctx, ended := supervise(ctx, lease)
 	defer ended()
 	defer func() { err = lease.conclude(err, handover{}) }()
-	if c.working.Err() != nil {
+	if allowed.Err() != nil {
 		return closed
 	}
 	err = work(ctx, lease)
-	if c.working.Err() != nil && lease.Held() && !errors.Is(err, closed) {
+	if allowed.Err() != nil && lease.Held() && !errors.Is(err, closed) {
 		return errors.Join(err, closed) // The work may have stopped early.
 	}
 	return err

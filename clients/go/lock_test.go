@@ -171,6 +171,41 @@ func TestCloseInsideDoKeepsTheLease(t *testing.T) {
 	is(t, err, tenure.ErrClosed)
 }
 
+// closeDuring closes the client while Do holds the lease "a". cleanup runs after the cancellation.
+func closeDuring(client *tenure.Client, before func(), cleanup func() error) (err error) {
+	var closed <-chan error
+	_ = client.Do(ctx, "a", func(working context.Context, _ *tenure.Lease) error {
+		before()
+		closed = async(client.Close)
+		<-working.Done()
+		err = cleanup()
+		return nil
+	}, longTTL)
+	<-closed
+	return err
+}
+
+func TestCloseEndsWaitsBeforeAWorkReleases(t *testing.T) {
+	f := setUp(t)
+	client := connect(t, f.config)
+	var waiter <-chan error
+	wait := func() {
+		waiter = async(func() error { return failure(client.Lock(ctx, "a")) })
+		f.awaitWaiters("a", 1)
+	}
+	err := closeDuring(client, wait, func() error {
+		is(t, <-waiter, tenure.ErrClosed)
+		return failure(client.Get(ctx, "a")) // This fails if Close has stopped waiting for the work.
+	})
+	is(t, err, nil)
+}
+
+func TestCleanupMayCallDoDuringClose(t *testing.T) {
+	client := connect(t, setUp(t).config)
+	cleanup := func() error { return client.Do(ctx, "checkpoint", noWork) }
+	is(t, closeDuring(client, func() {}, cleanup), nil)
+}
+
 func TestOnlyElectionsAcceptARestartPause(t *testing.T) {
 	f := setUp(t)
 	is(t, f.Do(ctx, "a", noWork, tenure.WithRestartAfter(time.Second)), tenure.ErrInvalid)
