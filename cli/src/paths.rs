@@ -24,7 +24,7 @@ pub(crate) fn check(command: &Command, matches: &ArgMatches) -> Result<(), Failu
 
 /// The error for content in the flag or variable `source`.
 pub(crate) fn refusal(source: &str) -> Failure {
-    Failure::usage(format!("{source}: {CONTENT}; write the content to a file with mode 0600"))
+    Failure::usage(format!("{source}: {CONTENT}; keep a secret in a file with mode 0600"))
 }
 
 fn source_of(arg: &Arg, matches: &ArgMatches) -> String {
