@@ -151,6 +151,8 @@ func (r request) priority(ctx context.Context) transport.Priority {
 	}
 }
 
+func (a *attempt) hasEnded() bool { return isClosed(a.done) }
+
 // mayHaveEffect is false if the request was not sent, or if the member says that it did nothing.
 func (a *attempt) mayHaveEffect() bool {
 	var failure *Error

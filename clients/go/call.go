@@ -40,7 +40,7 @@ type call struct {
 }
 
 // send makes a call, and returns its successful attempt. Other attempts can take effect until
-// doubtUntil, which is 0 if all were answered.
+// doubtUntil, which is 0 if all were answered, and after a successful extend without a value.
 func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil clock.Instant, _ error) {
 	call := call{
 		request: r, cluster: c, faults: map[*member]error{}, rejecting: map[*member]bool{},
@@ -49,6 +49,10 @@ func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil c
 	success := call.run(ctx)
 	if a := call.newest; success == nil && slices.Contains(call.inFlight, a) {
 		c.probe(a.member) // Otherwise calls with short timeouts would never leave a silent member.
+	}
+	if success != nil && r.path == pathExtend && r.body.Value == nil {
+		go call.abandonAttempts() // Belief must not end while the other attempts close.
+		return success, 0, nil
 	}
 	call.abandonAttempts()
 	if success != nil {
@@ -62,7 +66,8 @@ func (c *call) run(ctx context.Context) *attempt {
 		if now >= c.startAt() {
 			c.discountQueue()
 		}
-		if now >= c.startAt() {
+		// In a starved process, a response may have arrived since the timer fired.
+		if now >= c.startAt() && !slices.ContainsFunc(c.inFlight, (*attempt).hasEnded) {
 			c.start(ctx, now)
 		}
 		select {

@@ -7,7 +7,7 @@ package clock
 
 import (
 	"context"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -31,52 +31,67 @@ type sample struct {
 	cost time.Duration // the time that it took to read both
 }
 
-type counter struct {
-	start   sample  // the start of the current interval
-	before  Instant // the sum of the previous intervals
-	elapsed Instant // the latest reading; never decreases
+type interval struct {
+	start  sample
+	before Instant // the sum of the previous intervals
 }
 
+// counter has no mutex. Under a CPU limit, an extend would queue for it behind all other requests.
+type counter struct {
+	current atomic.Pointer[interval]
+	elapsed atomic.Int64 // the latest reading; never decreases
+}
+
+func newCounter(start sample) *counter {
+	var c counter
+	c.current.Store(&interval{start: start})
+	return &c
+}
+
+// advance accepts samples in any order.
 func (c *counter) advance(s sample) Instant {
-	boot, raw := s.boot-c.start.boot, s.raw-c.start.raw
-	interval := max(boot, raw)
-	c.elapsed = max(c.elapsed, c.before+interval)
+	current := c.current.Load()
+	boot, raw := s.boot-current.start.boot, s.raw-current.start.raw
+	length := max(boot, raw)
+	now := current.before + length
 	// Preemption between the two reads looks like drift, and would be counted twice.
-	if (boot-raw).Abs() > driftMax && s.cost <= interval/1000 {
-		c.start, c.before = s, c.elapsed
+	if (boot-raw).Abs() > driftMax && s.cost <= length/1000 {
+		c.current.CompareAndSwap(current, &interval{start: s, before: now})
 	}
-	return c.elapsed
+	return c.raise(now)
+}
+
+func (c *counter) raise(now Instant) Instant {
+	for {
+		latest := Instant(c.elapsed.Load())
+		if now <= latest || c.elapsed.CompareAndSwap(int64(latest), int64(now)) {
+			return max(now, latest)
+		}
+	}
 }
 
 var (
-	mu        sync.Mutex
-	process   counter
-	suspended time.Duration
+	process   *counter
+	suspended atomic.Int64
 )
 
 func init() {
-	process.start, _ = read() // Now handles a clock that cannot be read.
+	start, _ := read() // Now handles a clock that cannot be read.
+	process = newCounter(start)
 }
 
 // Now reads the clock. If a system clock fails, Now returns Never, which expires every lease.
 func Now() Instant {
-	mu.Lock()
-	defer mu.Unlock()
 	s, ok := read()
 	if !ok {
-		process.elapsed = Never
-		return Never
+		return process.raise(Never)
 	}
-	s.boot += suspended
+	s.boot += time.Duration(suspended.Load())
 	return process.advance(s)
 }
 
 // SimulateSuspend has the effect of a suspend of the machine. The conformance driver uses it.
-func SimulateSuspend(d time.Duration) {
-	mu.Lock()
-	defer mu.Unlock()
-	suspended += d
-}
+func SimulateSuspend(d time.Duration) { suspended.Add(int64(d)) }
 
 // Wake returns a channel that fires at t or earlier. The caller must read the clock again.
 func Wake(t Instant) <-chan time.Time { return WakeAfter(t - Now()) }

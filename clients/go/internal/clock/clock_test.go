@@ -8,7 +8,7 @@ import (
 )
 
 func TestCounterFollowsTheFasterClock(t *testing.T) {
-	var c counter
+	c := newCounter(sample{})
 	for _, step := range []struct {
 		name            string
 		boot, raw, want time.Duration
@@ -18,6 +18,8 @@ func TestCounterFollowsTheFasterClock(t *testing.T) {
 		{"slew after the suspend", 119, 20, 120},
 		{"one clock is set back", 50, 21, 121},
 		{"suspend after that", 60, 21, 131},
+		{"a sample from before that interval", 49, 20, 131},
+		{"both run again", 61, 22, 132},
 	} {
 		got := c.advance(sample{boot: step.boot * time.Second, raw: step.raw * time.Second})
 		if got != step.want*time.Second {
@@ -27,7 +29,7 @@ func TestCounterFollowsTheFasterClock(t *testing.T) {
 }
 
 func TestPreemptionIsNotCountedTwice(t *testing.T) {
-	var c counter
+	c := newCounter(sample{})
 	c.advance(sample{boot: 2 * time.Second, raw: time.Second, cost: time.Second})
 	if got := c.advance(sample{boot: 3 * time.Second, raw: 3 * time.Second}); got != 3*time.Second {
 		t.Errorf("got %v, want 3s", got)

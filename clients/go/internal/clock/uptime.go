@@ -2,6 +2,7 @@ package clock
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,7 +15,7 @@ type uptime struct {
 	sysctl func(name string) (string, error)
 	// bootedAt is the latest boot date, as Unix time. It stays unchanged if a sandbox denies the
 	// sysctl. The clock then follows the date, and still counts sleep.
-	bootedAt time.Duration
+	bootedAt atomic.Int64
 }
 
 func (u *uptime) read() time.Duration {
@@ -32,7 +33,9 @@ func (u *uptime) readBootDate() time.Duration {
 	if value, err := u.sysctl("kern.boottime"); err == nil && len(value) >= 12 {
 		seconds := binary.LittleEndian.Uint64([]byte(value))
 		microseconds := binary.LittleEndian.Uint32([]byte(value[8:]))
-		u.bootedAt = time.Duration(seconds)*time.Second + time.Duration(microseconds)*time.Microsecond
+		date := time.Duration(seconds)*time.Second + time.Duration(microseconds)*time.Microsecond
+		u.bootedAt.Store(int64(date))
+		return date
 	}
-	return u.bootedAt
+	return time.Duration(u.bootedAt.Load())
 }
