@@ -21,7 +21,7 @@ CONNECTIONS_MAX = 16
 TTL_MS = 12_000
 
 
-async def fill(stack: contextlib.AsyncExitStack, server: Server) -> None:
+async def fill(stack: contextlib.AsyncExitStack, server: Api) -> None:
     """Takes each free connection of the member with a watch."""
     for _ in range(CONNECTIONS_MAX + 1):
         async with contextlib.AsyncExitStack() as watch:
@@ -57,6 +57,19 @@ async def test_holder_outlasts_a_full_member(
                 await fill(watches, server)
                 await asyncio.sleep(1)
         assert (await server.held("job")).get("token") == token
+
+
+@overlap()
+async def test_new_client_leaves_a_full_member(
+    driver: Driver, starting_few: asyncio.Semaphore
+) -> None:
+    async with start_case(driver, starting_few) as case, contextlib.AsyncExitStack() as watches:
+        limit = {"TENURE_LIMITS_CONNECTIONS": str(CONNECTIONS_MAX)}
+        full, other, _ = (await case.new_cluster(3, variables=limit)).members
+        await Api(full.url).ask("leases")
+        await fill(watches, Api(full.url))
+        client = await case.new_client(full.address, other.address, DRIVER_OPEN="1")
+        await client.take("acquire", timeout_ms=30_000)
 
 
 async def acquires_directly(client: Client, api: Api) -> bool:

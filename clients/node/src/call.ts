@@ -193,7 +193,9 @@ export class Call {
     const problem = problemOf(attempt.error);
     if (problem?.code === "late" && command && "seq" in command.body)
       command.body.seq = nextSeq?.();
-    if (!hasCode(problem, "overloaded", "queued", "still_held"))
+    // A holder stays where it has a connection for its extends.
+    const needsRoom = attempt.remote.isFull && this.cluster.roster.holds === 0;
+    if (needsRoom || !hasCode(problem, "overloaded", "queued", "still_held"))
       this.cluster.avoid(attempt.member, attempt.remote);
     // The member has served a waiting call for a while.
     if (attempt.wasSent && now() - attempt.sentAt > PATIENCE_MAX) this.#failures = 0;

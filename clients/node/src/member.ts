@@ -23,6 +23,8 @@ export interface Remote {
   address?: string;
   token?: string;
   secureContext?: SecureContext;
+  /** Whether the member had no room for the connection. */
+  isFull?: boolean;
 }
 
 /** The member has refused a credential whose file now has another one. A retry needs no pause. */
@@ -87,7 +89,10 @@ export class Member {
         `HTTP status ${status} without a Tenure error: check the port, scheme and path`,
       );
     }
-    if (failure.error.code === "overloaded") this.pool.noteFull();
+    if (failure.error.code === "overloaded") {
+      this.pool.noteFull();
+      request.remote.isFull = response.socket.destroyed;
+    }
     throw status === 421
       ? new UnavailableError("another cluster has taken over the address")
       : errorFor(failure.error);
@@ -129,7 +134,7 @@ export class Member {
     return new OutdatedCredential("the credential was replaced during the request");
   }
 
-  async #send(request: HttpRequest): Promise<Response & { path: string }> {
+  async #send(request: HttpRequest): Promise<Response & { path: string; socket: net.Socket }> {
     const { signal, remote } = request;
     remote.address = undefined;
     await this.#token?.get(TOKEN_AGE_MAX);
@@ -148,7 +153,7 @@ export class Member {
     remote.address = connection.socket.remoteAddress;
     remote.secureContext = connection.secureContext;
     if (!request.isHello) connection.socket.ref();
-    return { ...(await connection.send(text, signal)), path: message.path };
+    return { ...(await connection.send(text, signal)), path: message.path, socket: connection.socket };
   }
 
   #format({ path, body, delayMax }: Message, clusterId?: string, token?: string): string {

@@ -21,8 +21,10 @@ use std::time::{Duration, Instant};
 
 use api::wire::{Code, Problem, Span};
 use axum::extract::{Request, State};
+use axum::http::Version;
+use axum::http::header::CONNECTION;
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use lease::Ttl;
 
 use crate::connection_limit::Permit;
@@ -48,6 +50,10 @@ pub(crate) async fn guard(State(protocols): State<RouterState>, request: Request
         return file;
     }
     let response = match refusal(&protocols, &request) {
+        // This header tells a client that the member is full, and not merely busy.
+        Some(full) if request.version() == Version::HTTP_11 => {
+            ([(CONNECTION, "close")], problem(full)).into_response()
+        }
         Some(full) => problem(full),
         None => next.run(request).await,
     };
