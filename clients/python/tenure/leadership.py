@@ -43,6 +43,9 @@ COOLDOWN_POLL_SECONDS = 5.0
 #: Refusals of a campaign that waiting cannot cure.
 PERMANENT = USAGE | {"forbidden", "version"}
 
+#: A work that fails at once must not flood the cluster.
+RESTART_SECONDS_MIN = 0.25
+
 _log = logging.getLogger("tenure")
 
 
@@ -170,7 +173,7 @@ class Leadership:
         """The work has failed by itself. Returns whether `lead` campaigns again."""
         if self._restart_after is None:
             return False
-        self._pause = self._restart_after
+        self._pause = max(self._restart_after, RESTART_SECONDS_MIN)
         message = "the work of election %r has failed with %r: campaigning again in %g s"
         _log.error(message, name, error, self._pause, exc_info=error)
         return True

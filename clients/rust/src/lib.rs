@@ -12,7 +12,8 @@
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let session = Session::open(Options::from_env()?)?;
 //!     // Campaigns and runs the work in each term, until Ctrl-C.
-//!     session.election("app/leader").lead(tokio::signal::ctrl_c(), work).await?;
+//!     let election = session.election("app/leader").restart_after(std::time::Duration::from_secs(5));
+//!     election.lead(tokio::signal::ctrl_c(), work).await?;
 //!     Ok(())
 //! }
 //!

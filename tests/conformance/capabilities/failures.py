@@ -26,6 +26,15 @@ async def failed_leader_campaigns_again_after_each_pause(trial: Trial) -> None:
 
 
 @row("restart after a failure")
+async def restart_without_a_pause_does_not_flood_the_cluster(trial: Trial) -> None:
+    began = time.monotonic()
+    lead = trial.client.ask("lead", fail=True, restart_after_ms=1)
+    await started(lead, 6)
+    assert time.monotonic() - began >= 1
+    await trial.client.do("stop", call=lead.id)
+
+
+@row("restart after a failure")
 async def pausing_candidate_holds_nothing_and_can_be_stopped(trial: Trial) -> None:
     lead = trial.client.ask("lead", fail=True, restart_after_ms=LONG_TTL_MS)
     token = await started(lead)

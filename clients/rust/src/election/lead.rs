@@ -17,6 +17,9 @@ use super::{Election, revocation};
 use crate::Error;
 use crate::warning::warn;
 
+/// A work that fails at once must not flood the cluster.
+const RESTART_PAUSE_MIN: Duration = Duration::from_millis(250);
+
 impl Election {
     /// Campaigns, and runs `work` in each term, until `shutdown` resolves or the session is closed.
     /// It then returns `Ok(None)`. If the work returns by itself during a valid term, the call
@@ -84,7 +87,7 @@ impl Election {
                 TermEnd::OtherCluster(error) => return Err(error.into()),
                 TermEnd::Returned(result) => return result.map(Some),
                 TermEnd::Restart(pause) => {
-                    if tokio::time::timeout(pause, &mut stop).await.is_ok() {
+                    if tokio::time::timeout(pause.max(RESTART_PAUSE_MIN), &mut stop).await.is_ok() {
                         return Ok(None);
                     }
                 }
