@@ -109,11 +109,7 @@ impl ClusterArgs {
 
     /// For a command that may run long: warns once of a JWT that cannot be replaced.
     pub(crate) fn warn_of_expiry(&self) {
-        static WARNING: Once = Once::new();
-        let token = self.credentials.credential().and_then(|text| Bearer::parse(&text).ok());
-        if let Some(warning) = token.and_then(|token| token.expiry_warning()) {
-            WARNING.call_once(|| say(format!("warning: {warning}")));
-        }
+        warn_if_expiring(self.credentials.credential().and_then(|text| Bearer::parse(&text).ok()).as_ref());
     }
 
     /// An access file with these endpoints and their CA.
@@ -189,7 +185,6 @@ impl ClusterArgs {
 
     /// Opens a session that reports the start and the end of each outage on stderr.
     pub(crate) async fn connect_reporting_outages(&self) -> Result<Session, Failure> {
-        self.warn_of_expiry();
         let state = AtomicU8::new(NEW);
         self.connect_with(Some(Arc::new(move |event| match event {
             ConnectionEvent::Reached { endpoint } => {
@@ -217,10 +212,21 @@ impl ClusterArgs {
             token: self.credentials.token(&self.endpoints.0)?,
             ..Options::new(self.members().to_vec())
         };
+        // Only a command that may run long reports outages.
+        if options.on_link.is_some() {
+            warn_if_expiring(options.token.as_ref());
+        }
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));
         let binding = ClusterBinding { on_foreign: Some(on_foreign), ..ClusterBinding::default() };
         // A command may exit before it can release a late grant.
         Ok(Session::connect_in(options, binding).await?.without_direct_acquires())
+    }
+}
+
+fn warn_if_expiring(token: Option<&Bearer>) {
+    static WARNING: Once = Once::new();
+    if let Some(warning) = token.and_then(Bearer::expiry_warning) {
+        WARNING.call_once(|| say(format!("warning: {warning}")));
     }
 }
 

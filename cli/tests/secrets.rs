@@ -205,6 +205,12 @@ fn only_a_long_command_warns_of_a_jwt_that_it_cannot_replace() {
     assert!(warns(&run, "TENURE_CREDENTIAL", jwt.as_ref()));
     assert!(!warns(&run, "TENURE_TOKEN_FILE", fixture.file.as_ref()));
     assert!(!warns(&["get", "job"], "TENURE_CREDENTIAL", jwt.as_ref()));
+
+    let (pipe, mut writer) = std::io::pipe().unwrap();
+    std::io::Write::write_all(&mut writer, jwt.as_bytes()).unwrap();
+    drop(writer);
+    let (_, stderr) = said(member.command(&run).env("TENURE_TOKEN_FILE", "/dev/stdin").stdin(pipe));
+    assert!(stderr.contains("JWT expires in"), "{stderr}");
 }
 
 #[test]

@@ -25,9 +25,11 @@ func (c Config) endpointReader(first []*url.URL, source identitySource) func() [
 			return nil, err // The readers of the token and the CA report this.
 		}
 		endpoints, err := accessEndpoints(access)
-		if err == nil {
-			err = checkTokenTransport(source.token, endpoints)
+		if err != nil {
+			warnOnce(c.Logger, "ignoring the new endpoints in %v", err) // The error names the file.
+			return nil, err
 		}
+		err = checkTokenTransport(source.token, endpoints)
 		if err == nil && slices.ContainsFunc(endpoints, hasNewScheme) {
 			err = errors.New("restart the program to turn TLS on or off")
 		}

@@ -6,6 +6,7 @@ import logging
 import os
 import time
 from collections.abc import Sequence
+from pathlib import Path
 from ssl import SSLContext
 
 from . import access, pem, tls
@@ -79,7 +80,7 @@ def credentials_for(
     if token is None and file and not tls.has_certificate(context):
         token = tls.access_token(file)
     _reject_exposed_token(endpoints, token)
-    if token and not isinstance(token, tls.FileToken):
+    if token and (not isinstance(token, tls.FileToken) or Path(token.path).is_fifo()):
         _warn_of_expiry(token)
     return context, token
 

@@ -42,10 +42,11 @@ impl Endpoint {
     }
 }
 
-/// The access file of these endpoints, unless the program has added one of its own.
+/// The access file of these endpoints, unless the program has added or removed one.
 pub(crate) fn file_of(endpoints: &[Endpoint]) -> Option<&Arc<FollowedFile>> {
     let are_all_listed = endpoints.iter().all(|endpoint| endpoint.source.file.is_some());
-    endpoints.first()?.source.file.as_ref().filter(|_| are_all_listed)
+    let file = endpoints.first()?.source.file.as_ref()?;
+    (are_all_listed && file.first().split(',').count() == endpoints.len()).then_some(file)
 }
 
 /// Like [`Endpoint::latest`], but reads the file first.
@@ -69,6 +70,13 @@ fn check_replacement(old: &str, new: &str) -> Result<(), &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_filtered_list_does_not_follow_its_file() {
+        let listed = Endpoint::of_access_file(Path::new("access.json"), "a,b").unwrap();
+        assert!(file_of(&listed).is_some());
+        assert!(file_of(&listed[..1]).is_none());
+    }
 
     #[test]
     fn new_endpoints_must_be_valid_and_keep_tls() {

@@ -59,6 +59,10 @@ impl FollowedFile {
         })
     }
 
+    pub(crate) fn first(&self) -> &str {
+        &self.first
+    }
+
     /// The last good value, unless it is still the first one.
     pub(crate) fn replacement(&self) -> Option<Arc<str>> {
         Some(self.state().last_good.clone()).filter(|value| *value != self.first)
@@ -95,8 +99,7 @@ impl FollowedFile {
     }
 
     fn read(&self, since: Instant) -> Result<(), String> {
-        // A second read of a pipe, such as /dev/stdin, would take the program's input.
-        if self.path.exists() && !self.path.is_file() {
+        if is_pipe(&self.path) {
             return Ok(());
         }
         let text = (self.format.read)(&self.path)?;
@@ -113,6 +116,11 @@ impl FollowedFile {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// A second read of a pipe or a device, such as /dev/stdin, would take the program's input.
+pub(crate) fn is_pipe(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| !file.is_file() && !file.is_dir())
 }
 
 impl fmt::Debug for FollowedFile {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use input::access::AccessFile;
 use input::secret::{is_jwt, jwt_expiry};
 
-use crate::followed_file::{FollowedFile, Format};
+use crate::followed_file::{FollowedFile, Format, is_pipe};
 use crate::secret_file;
 use crate::warning::{warn_in_library, warn_once};
 
@@ -76,6 +76,9 @@ impl Bearer {
     fn follow(self, path: &Path, read: fn(&Path) -> Result<String, String>) -> Bearer {
         if input::path::is_content(path) {
             warn_once(&format!("cannot follow the token's file: {}", input::path::CONTENT));
+            return self;
+        }
+        if is_pipe(path) {
             return self;
         }
         let format = Format { name: "token", read, check: check_replacement };
