@@ -51,15 +51,16 @@ class Grant:
         self.owner: object = None
         #: The tasks that are in an `async with` block of the grant.
         self.tasks: list[asyncio.Task[Any]] = []
-        #: For each running call of `guard.run`, the function with which a close cancels it.
-        self.runs: list[Callable[[], None]] = []
+        #: For each running call of `guard.run`, the function with which a close cancels it, and
+        #: the call's task, if it has one.
+        self.runs: dict[Callable[[], None], object] = {}
         #: Why the work must end, although the grant is still extended.
         self.stop: Lost | None = None
         #: How long before `safe_until` the work must stop, in ns.
         self._margin = 0
         #: Whether a job or a term runs under the grant: from `begin_work` until `give_up`.
         self._has_work = False
-        #: Whether the grant was lost during that work, and its release waits for `give_up`.
+        #: Whether the grant was lost during that work or a run, and its release waits for the end.
         self._is_release_due = False
         self._keys = keys
         self._has_ended = False
@@ -108,7 +109,7 @@ class Grant:
             self.end(lost)
             # Unless the cluster reported its end, the grant may still exist.
             is_gone = lost.end or lost.why == "lost"
-            self._is_release_due = self.awaits_work() and not is_gone
+            self._is_release_due = (self.awaits_work() or bool(self.runs)) and not is_gone
             if not self._is_release_due:
                 self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
             if lost.why != "released" or lost.end is not None:
@@ -160,6 +161,18 @@ class Grant:
             self._stop_extends()
             self._start()
 
+    def end_run(self, cancel: Callable[[], None]) -> None:
+        """A call of `guard.run` has ended. Thread-safe."""
+        task = self.runs.pop(cancel)
+        lost = self.lost()
+        if lost is None or lost.why in ("closed", "forked") or self.runs or self._has_work:
+            return
+        if task is not None:
+            self._release_if_due()
+        elif self.channel.loop is not None:
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                self.channel.loop.call_soon_threadsafe(self._release_if_due)
+
     def give_up(
         self, verb: str, fields: Fields, after: asyncio.Task[Any] | None = None
     ) -> asyncio.Task[TenureError | None] | None:
@@ -168,9 +181,7 @@ class Grant:
         self._has_work = False
         if self.lost() is not None:
             self.settle()
-            if self._is_release_due:
-                self._is_release_due = False
-                self._keys.leave(self.key, self.key.body(self.belief.token))
+            self._release_if_due()
             return None
         self.channel.check_usable()
         self._warn_of_doom()
@@ -203,6 +214,11 @@ class Grant:
                     self.channel.spawn(self._extend_failed(refusal_of(error)))
             raise
         self.belief.extended(sent_at, self.channel.clock.now(), grant)
+
+    def _release_if_due(self) -> None:
+        if self._is_release_due:
+            self._is_release_due = False
+            self._keys.leave(self.key, self.key.body(self.belief.token))
 
     def _start(self) -> None:
         seconds = self.channel.until(min(self._extend_at(), self.safe_until))

@@ -109,7 +109,7 @@ class Holding:
 
         blocks.enter(block)
         try:
-            with scope, self._listening(stop), self._working(interrupt):
+            with scope, self._listening(stop), self._working(interrupt, scope.task):
                 result = await _awaitable(work, args)
         finally:
             block.is_open = False
@@ -167,7 +167,7 @@ class Holding:
         return grant.error(Lost(grant.belief.token, "closed"))
 
     @contextlib.contextmanager
-    def _working(self, cancel: Callable[[], None]) -> Iterator[None]:
+    def _working(self, cancel: Callable[[], None], task: object = None) -> Iterator[None]:
         """Surrounds the work of `run`. An interruption calls `cancel`."""
         grants = self._grants
         outer = (grant for grant in blocks.enclosing_grants() if grant.channel is self._channel)
@@ -180,12 +180,12 @@ class Holding:
                 cancel()
 
         for grant in grants:
-            grant.runs.append(on_close)
+            grant.runs[on_close] = task
         try:
             yield
         finally:
             for grant in grants:
-                grant.runs.remove(on_close)
+                grant.end_run(on_close)
 
     def _repeat_cancellation(self, task: asyncio.Task[Any]) -> Repeater:
         return Repeater(task, self._subject(), self._error)

@@ -109,12 +109,12 @@ class JobGuard(Guard):
         return None if self._received is None else Interrupted(self.name, self._received)
 
     @contextlib.contextmanager
-    def _working(self, cancel: Callable[[], None]) -> Iterator[None]:
+    def _working(self, cancel: Callable[[], None], task: object = None) -> Iterator[None]:
         def on_change() -> None:
             if self._interruption():
                 cancel()
 
-        with super()._working(cancel), self._listening(on_change, with_doom=True):
+        with super()._working(cancel, task), self._listening(on_change, with_doom=True):
             yield
 
     def _open_block(self) -> Block:

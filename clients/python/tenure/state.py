@@ -116,7 +116,13 @@ class State:
         jobs = self.running_jobs(blocks.caller())
         if not jobs and not any(lead.term for lead in tuple(self.leaderships)):
             self._stop_takes()  # Until now, the cleanup of a job or a term may have needed a lock.
-        runs = [cancel for guard in self.claimer.guards() for cancel in tuple(guard._grant.runs)]
+        # A run that closes the session itself must not cancel this wait.
+        runs = [
+            cancel
+            for guard in self.claimer.guards()
+            for cancel, task in guard._grant.runs.copy().items()
+            if task is not asyncio.current_task()
+        ]
         for cancel in runs:
             cancel()
         return bool(jobs or runs)

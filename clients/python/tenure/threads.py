@@ -40,6 +40,8 @@ def in_thread(
     thread, and `guard.ensure_held()` raises. Call one of them between the steps of a long work."""
     if not callable(function) or inspect.iscoroutinefunction(function):
         raise TypeError(_NOT_BLOCKING)
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError("in_thread would not run a generator's body: pass a function without yield")
     name = getattr(function, "__name__", type(function).__name__)
 
     @functools.wraps(function)

@@ -93,6 +93,28 @@ class Tasks(SessionTest):
         with self.assertRaises(tenure.LeaseLost):
             await task
 
+    async def test_close_inside_a_run_waits_for_other_runs(self) -> None:
+        task = await self.start(uses_run=True)
+        own = await self.session.hold(f"{self.name}/own", ttl=300)
+        closing = asyncio.create_task(own.run(self.session.close))
+        await self.stopping.wait()
+        await self.guard.set_value("cleaning up")
+        self.finish.set()
+        await asyncio.gather(task, closing, return_exceptions=True)
+
+    async def test_lost_lease_is_released_only_after_its_run(self) -> None:
+        guard = await self.session.hold(self.name, ttl=300)
+        task = asyncio.create_task(guard.run(self.work, guard))
+        await self.began.wait()
+        guard._grant.report(tenure.Lost(guard.token, "unheard"))
+        await self.stopping.wait()
+        await self.session.hold(f"{self.name}/later")  # A release would precede this call.
+        await self.other.check(self.name, guard.token)
+        self.finish.set()
+        with self.assertRaises(tenure.LeaseLost):
+            await task
+        await self.other.hold(self.name, timeout=60)
+
     async def test_work_may_close_its_session(self) -> None:
         guards = await self.session.hold_all([self.name, f"{self.name}/2"], ttl=300)
         with self.assertRaises(tenure.LeaseLost):

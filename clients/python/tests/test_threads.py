@@ -65,6 +65,10 @@ class InThread(SessionTest):
         with self.assertRaises(asyncio.CancelledError):
             await task
 
+    async def test_generator_does_not_count_as_done(self) -> None:
+        with self.assertRaises(TypeError):
+            tenure.in_thread(lambda: (yield))
+
     async def test_error_after_a_cancellation_is_logged(self) -> None:
         def work(guard: tenure.Guard) -> None:
             try:
