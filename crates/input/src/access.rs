@@ -41,7 +41,8 @@ impl AccessFile {
         let text = decode(bytes)?;
         let wrong =
             |fault: &str| format!("{fault}; create the file with `tenure token create --access-file`");
-        let object: Value = serde_json::from_str(&text).map_err(|_| wrong("it is not complete JSON"))?;
+        let object: Value =
+            serde_json::from_str(&text).map_err(|_| wrong("its JSON is cut off or malformed"))?;
         let field = |name: &str| match &object[name] {
             Value::Null => Ok(None),
             Value::String(text) => Ok(Some(text.clone())),

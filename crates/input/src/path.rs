@@ -14,7 +14,9 @@ const SECRET_BYTES_MIN: usize = 64;
 pub fn is_content(path: &Path) -> bool {
     let text = path.to_string_lossy();
     let text = text.trim().trim_matches(['"', '\'']);
-    (is_plain_content(text) || is_encoded_content(text)) && !path.exists()
+    // Tools put Base64 behind a prefix, as in `base64:…`, `NAME=…` or Python's `b'…'`.
+    let mut parts = text.split([':', ',', '=', '"', '\'']);
+    (is_plain_content(text) || parts.any(is_encoded_content)) && !path.exists()
 }
 
 fn is_plain_content(text: &str) -> bool {
@@ -53,6 +55,9 @@ mod tests {
             "ewogICJ0b2tlbiI6\nICJodW50ZXIyIgp9Cg==\n",
             "LS0tLS1CRUdJTiBQ\\nUklWQVRFIEtFWS0tLS0t",
             "\"dGVudXJlLXRva2VuLTAxMjMtNDU2Nw\"",
+            "b'dGVudXJlLXRva2VuLTAxMjMtNDU2Nw=='",
+            "data:application/json;base64,ewogICJ0b2tlbiI6ICJodW50ZXIyIgp9Cg==",
+            "TENURE_ACCESS_FILE=ewogICJ0b2tlbiI6ICJodW50ZXIyIgp9Cg==",
             &format!("MIGHAgEA{}", "A".repeat(176)),
         ] {
             assert!(is_content(Path::new(text)), "{text}");
