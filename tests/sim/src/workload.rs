@@ -44,12 +44,14 @@ impl Workload {
         matches!(self, Workload::Locks | Workload::Direct)
     }
 
-    /// A client's session. In the workload `Direct`, four of five send direct acquires.
+    /// A client's session. In the workload `Direct`, four of five send direct acquires, and probe
+    /// silent members.
     pub(crate) fn machine(self, config: Config) -> Machine {
         let is_direct = self == Workload::Direct && !config.seed.is_multiple_of(5);
         let mut machine = Machine::new(config);
         if is_direct {
             machine.assume_cluster_version(lease::DIRECT_SINCE);
+            machine.avoid_silent_members();
         }
         machine
     }
