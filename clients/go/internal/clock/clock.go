@@ -48,17 +48,23 @@ func newCounter(start sample) *counter {
 	return &c
 }
 
-// advance accepts samples in any order.
-func (c *counter) advance(s sample) Instant {
+// advance takes a sample, and returns the reading.
+func (c *counter) advance(read func() (sample, bool)) Instant {
+	// The interval must be older than the sample. A system clock may be set back between the two.
 	current := c.current.Load()
+	s, ok := read()
+	if !ok {
+		return c.raise(Never)
+	}
+	s.boot += time.Duration(suspended.Load())
 	boot, raw := s.boot-current.start.boot, s.raw-current.start.raw
 	length := max(boot, raw)
-	now := current.before + length
+	now := c.raise(current.before + length)
 	// Preemption between the two reads looks like drift, and would be counted twice.
 	if (boot-raw).Abs() > driftMax && s.cost <= length/1000 {
 		c.current.CompareAndSwap(current, &interval{start: s, before: now})
 	}
-	return c.raise(now)
+	return now
 }
 
 func (c *counter) raise(now Instant) Instant {
@@ -81,14 +87,7 @@ func init() {
 }
 
 // Now reads the clock. If a system clock fails, Now returns Never, which expires every lease.
-func Now() Instant {
-	s, ok := read()
-	if !ok {
-		return process.raise(Never)
-	}
-	s.boot += time.Duration(suspended.Load())
-	return process.advance(s)
-}
+func Now() Instant { return process.advance(read) }
 
 // SimulateSuspend has the effect of a suspend of the machine. The conformance driver uses it.
 func SimulateSuspend(d time.Duration) { suspended.Add(int64(d)) }

@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+func (s sample) read() (sample, bool) { return s, true }
+
 func TestCounterFollowsTheFasterClock(t *testing.T) {
 	c := newCounter(sample{})
 	for _, step := range []struct {
@@ -18,10 +20,8 @@ func TestCounterFollowsTheFasterClock(t *testing.T) {
 		{"slew after the suspend", 119, 20, 120},
 		{"one clock is set back", 50, 21, 121},
 		{"suspend after that", 60, 21, 131},
-		{"a sample from before that interval", 49, 20, 131},
-		{"both run again", 61, 22, 132},
 	} {
-		got := c.advance(sample{boot: step.boot * time.Second, raw: step.raw * time.Second})
+		got := c.advance(sample{boot: step.boot * time.Second, raw: step.raw * time.Second}.read)
 		if got != step.want*time.Second {
 			t.Errorf("%s: got %v, want %d s", step.name, got, step.want)
 		}
@@ -30,9 +30,20 @@ func TestCounterFollowsTheFasterClock(t *testing.T) {
 
 func TestPreemptionIsNotCountedTwice(t *testing.T) {
 	c := newCounter(sample{})
-	c.advance(sample{boot: 2 * time.Second, raw: time.Second, cost: time.Second})
-	if got := c.advance(sample{boot: 3 * time.Second, raw: 3 * time.Second}); got != 3*time.Second {
+	c.advance(sample{boot: 2 * time.Second, raw: time.Second, cost: time.Second}.read)
+	if got := c.advance(sample{boot: 3 * time.Second, raw: 3 * time.Second}.read); got != 3*time.Second {
 		t.Errorf("got %v, want 3s", got)
+	}
+}
+
+func TestOvertakenReadingDoesNotJump(t *testing.T) {
+	c := newCounter(sample{})
+	got := c.advance(func() (sample, bool) {
+		c.advance(sample{boot: 6 * time.Second, raw: 11 * time.Second}.read) // The date is set back.
+		return sample{boot: 10 * time.Second, raw: 10 * time.Second}, true
+	})
+	if got != 11*time.Second {
+		t.Errorf("got %v, want 11s", got)
 	}
 }
 
