@@ -6,7 +6,9 @@ A client holds one more lease throughout, and must not lose it.
 import asyncio
 import contextlib
 import dataclasses
+import re
 import time
+from collections import Counter
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -166,6 +168,9 @@ def test_schedules_due_at_once(driver: Driver, loop: Loop, figures: list[str]) -
                 await eventually(are_reported, pause_min=3)
             successes = await count_successes(server)
             figures.append(f"{successes} succeeded, with {len(client.logged)} lines of log")
+            kinds = Counter(re.sub(r"\d+", "N", line) for line in client.logged)
+            figures.extend(f"{times} x {line}" for line, times in kinds.most_common(3))
             assert started == successes == count, (events(call, "failed")[:3], client.logged[:5])
+            assert not [line for line in kinds if "lost" in line or "failed" in line]
 
     loop.run(test())

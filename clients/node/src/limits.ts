@@ -141,6 +141,10 @@ export const REMEMBER_EACH_MIN = 3_600_000;
 export const SCHEDULE_AGE_MAX = 30_000;
 /** The pause of `schedule` after that request has failed. */
 export const SCHEDULE_PAUSE = 1_000;
+/** How many calls of `schedule` read their next step or start a run at a time. */
+export const SCHEDULE_TURNS = 32;
+/** How long a run keeps its turn while it waits for its leases. */
+export const TURN_MAX = 1_000;
 /** How far `onceEach` reads the wall clock ahead. */
 export const LOOK_AHEAD_MAX = 2_000;
 /** How long `onceEach` waits for the reports of a job that is already done. */

@@ -153,7 +153,11 @@ export class Member {
     remote.address = connection.socket.remoteAddress;
     remote.secureContext = connection.secureContext;
     if (!request.isHello) connection.socket.ref();
-    return { ...(await connection.send(text, signal)), path: message.path, socket: connection.socket };
+    return {
+      ...(await connection.send(text, signal)),
+      path: message.path,
+      socket: connection.socket,
+    };
   }
 
   #format({ path, body, delayMax }: Message, clusterId?: string, token?: string): string {

@@ -1,6 +1,6 @@
 // Runs a job on a schedule. The cluster computes the times, so this file has no calendar code.
 
-import { now, sleepUntil } from "./clock.js";
+import { afterRunning, now, sleepUntil } from "./clock.js";
 import {
   LeaseLostError,
   TimedOutError,
@@ -12,7 +12,13 @@ import {
   warn,
 } from "./errors.js";
 import type { Lease } from "./lease.js";
-import { PERIOD_MAX, SCHEDULES_VERSION, SCHEDULE_AGE_MAX, SCHEDULE_PAUSE } from "./limits.js";
+import {
+  PERIOD_MAX,
+  SCHEDULES_VERSION,
+  SCHEDULE_AGE_MAX,
+  SCHEDULE_PAUSE,
+  TURN_MAX,
+} from "./limits.js";
 import { isAbort } from "./lock.js";
 import { type OccurrenceOptions, runOccurrence } from "./occurrence.js";
 import { requireVersion } from "./once.js";
@@ -88,6 +94,8 @@ export class Scheduler {
   async #step(signal: AbortSignal): Promise<void> {
     const { session, name } = this;
     const { cron, zone, catchUpMs } = this.options;
+    using turn = await session.turns.take(signal);
+    const endTurn = (): void => turn[Symbol.dispose]();
     // This call waits through an outage, so that the schedules share one warning.
     await requireVersion(session, { ...this.#terms, signal }, SCHEDULES_VERSION);
     let askedAt: number | undefined;
@@ -117,21 +125,25 @@ export class Scheduler {
     }
     this.#afterMs = step.after_ms;
     for (const warning of step.warnings) warn("TENURE_SCHEDULE", warning);
-    if (step.due) await this.#runDue(step, signal);
-    else await sleepUntil(askedAt! + step.wait_ms, signal);
+    if (step.due) return await this.#runDue(step, signal, endTurn);
+    endTurn();
+    await sleepUntil(askedAt! + step.wait_ms, signal);
   }
 
   /** Tries the due occurrence once. Rejects only if `schedule` must end. */
-  async #runDue(step: Step, shutdown: AbortSignal): Promise<void> {
+  async #runDue(step: Step, shutdown: AbortSignal, endTurn: () => void): Promise<void> {
     const { cron, zone, remember_ms: rememberMs, timeout_ms: timeoutMs } = step;
     const { key, scheduled_at_ms } = step.due!;
     using scope = new Scope(shutdown); // A run must leave no listener on the long-lived signal.
     const terms = { ...this.#terms, signal: scope.signal, timeoutMs, waitEnd: now() + timeoutMs };
     const options = { ...this.options, key, rememberMs, cron, zone };
+    // A run that waits for another replica must not delay the other schedules.
+    using timer = afterRunning(TURN_MAX, endTurn);
     let hasStarted = false;
     try {
       await runOccurrence(this.session, this.name, terms, options, (lease) => {
         hasStarted = true;
+        endTurn();
         return this.job(lease, key, new Date(scheduled_at_ms));
       });
     } catch (error) {

@@ -12,6 +12,7 @@ import type { CallOptions } from "./options.js";
 import { type MemberSource, Roster } from "./roster.js";
 import { Scope } from "./scope.js";
 import { ShutdownBudget } from "./shutdown.js";
+import { Turns } from "./turns.js";
 import { type LeaseState, type Schemas, withQuery } from "./wire.js";
 
 /** The checked configuration of a client. */
@@ -36,6 +37,7 @@ export class Session {
   readonly namespace: string;
   readonly janitor: Janitor;
   readonly shutdownBudget: ShutdownBudget;
+  readonly turns = new Turns();
   /** Aborts when `close` ends the lock calls and cancels the work, whose leases it still extends. */
   readonly closing = new Scope();
   /** Aborts when `close` ends the calls and leases. */
