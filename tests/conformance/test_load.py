@@ -149,7 +149,7 @@ def test_schedules_due_at_once(driver: Driver, loop: Loop, figures: list[str]) -
         # This load lasts long enough for several extends of the default ttl.
         async with start_holder(driver, TTL_MS) as (server, client):
             # A schedule that starts after its time waits for the next day. Threads start slowly.
-            notice = timedelta(seconds=90 if driver.name == "python-sync" else 15)
+            notice = timedelta(seconds=150 if driver.name == "python-sync" else 15)
             due = (datetime.now(UTC) + notice).replace(second=0, microsecond=0)
             due += timedelta(minutes=1)
             cron = f"{due.minute} {due.hour} * * *"
