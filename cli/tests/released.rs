@@ -15,6 +15,15 @@ mod release_80e8b9d;
 #[path = "../../tests/released/programs/ead7e687/rust/src/program.rs"]
 mod release_ead7e687;
 
+/// Compiles only while the released structs and enums keep their fields and variants.
+#[path = "../../tests/released/programs/ead7e687/types"]
+mod types_ead7e687 {
+    mod api;
+    mod input;
+    mod lease;
+    mod tenure_client;
+}
+
 /// Defines a test for each function, which gets a server of its own.
 macro_rules! tests {
     ($release:ident: $($function:ident),*) => {$(
