@@ -49,6 +49,19 @@ def extract(commit: str, path: str, folder: pathlib.Path) -> pathlib.Path:
     return folder / path
 
 
+def install_node_client(client: pathlib.Path, project: pathlib.Path) -> pathlib.Path:
+    """Compiles the client into the project's `node_modules`, and returns the package's folder."""
+    if not (MODULES / ".installed").exists():
+        run(ROOT / "clients/node/run", "build", env=PROXIES)  # Installs TypeScript.
+    package = project / "node_modules/tenure-client"
+    shutil.copytree(client / "src", package / "src")
+    for name in ("package.json", "tsconfig.json"):
+        shutil.copy(client / name, package)
+    (project / "node_modules/@types").symlink_to(MODULES / "@types")
+    run(MODULES / ".bin/tsc", "--noCheck", cwd=package)
+    return package
+
+
 class CurrentClients(unittest.TestCase):
     release = "43a86c7"
 
@@ -94,16 +107,8 @@ class CurrentClients(unittest.TestCase):
         run("go", "test", "-count=1", "-vet=off", cwd=project, env=GO)
 
     def test_node(self) -> None:
-        if not (MODULES / ".installed").exists():
-            run(ROOT / "clients/node/run", "build", env=PROXIES)  # Installs TypeScript.
-        client, project = self.client("node"), self.folder / "node"
-        shutil.copytree(self.programs / "node", project)
-        package = project / "node_modules/tenure-client"
-        shutil.copytree(client / "src", package / "src")
-        for name in ("package.json", "tsconfig.json"):
-            shutil.copy(client / name, package)
-        (project / "node_modules/@types").symlink_to(MODULES / "@types")
-        run(MODULES / ".bin/tsc", "--noCheck", cwd=package)
+        project = shutil.copytree(self.programs / "node", self.folder / "node")
+        install_node_client(self.client("node"), project)
         flags = ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext"]
         run(
             MODULES / ".bin/tsc",
