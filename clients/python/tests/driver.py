@@ -7,6 +7,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import functools
+import gc
 import importlib
 import json
 import os
@@ -225,6 +226,9 @@ async def fan_out(session: Any, request: Fields) -> None:
     """Runs `count` workers at once, each with its own lease, and reports how each one ends."""
     # Threads start so slowly that the first would finish before the last exists.
     start = threading.Barrier(request["count"])
+    if IS_SYNC and request["op"] == "schedules":
+        # As the manual advises. With 10,000 threads, a full collection can outlast a lease.
+        gc.set_threshold(700, 10, 10_000)
 
     async def run(name: str) -> None:
         try:
