@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
-use api::wire::{Call, Reply};
+use api::calls::{Call, Reply};
 use clap::Args;
 use input::access::{AccessFile, read_ca};
 use tenure_client::{
@@ -136,7 +136,7 @@ impl ClusterArgs {
     pub(crate) fn call_with_remedy(&self, call: Call, remedy: &str) -> Result<Reply, Failure> {
         runtime()?.block_on(async {
             let session = self.connect().await?;
-            session.call(call, self.patience).await.map_err(|error| Failure::of_call(error, remedy))
+            session.execute(call, self.patience).await.map_err(|error| Failure::of_call(error, remedy))
         })
     }
 

@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::rules::{PAGE_LEASES_MAX, slot_number};
 use api::wire::{
-    Call, GetQueue, HeldSlot, Hello, JOBS_CLUSTER_VERSION, Lease, LeaseQueue, List, ListQueues, PoolQueue,
-    QueuedWaiter, Reply, Welcome,
+    GetQueue, HeldSlot, Hello, JOBS_CLUSTER_VERSION, Lease, LeaseQueue, List, ListQueues, PoolQueue,
+    QueuedWaiter, Welcome,
 };
 use serde::Serialize;
 use tenure_client::Session;
@@ -158,7 +159,7 @@ impl Reader<'_> {
 
     async fn read(&self, call: Call) -> Option<Reply> {
         let left = self.deadline.checked_duration_since(Instant::now())?;
-        self.session.call(call, left).await.ok()
+        self.session.execute(call, left).await.ok()
     }
 }
 

@@ -8,7 +8,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use lease::{Batch, Time};
+use lease::Time;
+use lease::log::Batch;
 use nix::sys::signal::Signal;
 use replica::log::format::SegmentHeader;
 use replica::log::{self, Disk, Folder, Job, LogId, Record, WriteOutcome};
@@ -33,7 +34,9 @@ fn append_ticks(folder: &Path, count: u64) {
     });
     read.unwrap();
     let last = contents.entries.last().unwrap().id;
-    let mut tick = Batch { term: last.term, requests: Vec::new(), ..Batch::decode(&newest).unwrap() };
+    let mut tick = Batch::decode(&newest).unwrap();
+    tick.term = last.term;
+    tick.requests.clear();
     for index in last.index..last.index + count {
         // The clock hardly moves, so the lease needs no extends.
         tick.stamp = Time::from_nanos(tick.stamp.as_nanos() + 1);

@@ -19,6 +19,7 @@ mod release_ead7e687;
 #[path = "../../tests/released/programs/ead7e687/types"]
 mod types_ead7e687 {
     mod api;
+    mod clock;
     mod input;
     mod lease;
     mod tenure_client;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Reply};
+use api::calls::{Call, Reply};
+use api::wire;
 use clap::Args;
 use nix::sys::signal::Signal;
 use tenure_client::Session;
@@ -82,7 +83,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         Some(timeout) => timeout + SLACK,
         None => NO_TIMEOUT,
     };
-    let call = session.call(Call::Acquire(acquire), deadline);
+    let call = session.execute(Call::Acquire(acquire), deadline);
     let watched = [lease_to_read(&args.name, args.slots)];
     let text = |lease: &wire::Lease| match args.slots {
         Some(_) => describe_queue(lease, args.slots),
@@ -150,7 +151,7 @@ async fn confirm(
             ..wire::Extend::default()
         })
     };
-    Ok(match session.call(call, args.cluster.patience).await? {
+    Ok(match session.execute(call, args.cluster.patience).await? {
         Reply::Granted(confirmed) => Reply::Granted(wire::Grant { slot: grant.slot, ..confirmed }),
         reply => reply,
     })

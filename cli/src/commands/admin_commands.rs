@@ -4,7 +4,7 @@ mod cooldowns;
 
 use std::time::Duration;
 
-use api::wire::{Call, Reply};
+use api::calls::{Call, Reply};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -242,7 +242,7 @@ pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
             entity: entity.clone(),
             deadline_ms: None,
         };
-        let reply = session.call(Call::Unpin(unpin), args.cluster.patience).await?;
+        let reply = session.execute(Call::Unpin(unpin), args.cluster.patience).await?;
         Ok::<_, Failure>((reply, before.pins.into_iter().map(|pin| pin.entity).collect::<Vec<_>>()))
     })?;
     let (own, others): (Vec<_>, Vec<_>) = before.into_iter().partition(|pin| *pin == entity);

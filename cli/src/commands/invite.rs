@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
-use api::wire::{Call, ChangeMembers, ClusterStatus, Invitees, Members, Reply};
+use api::wire::{ChangeMembers, ClusterStatus, Invitees, Members};
 use clap::{ArgGroup, Args};
 use input::duration::GoDuration;
 use serde::Serialize;

@@ -5,7 +5,8 @@ mod view;
 
 use std::time::Duration;
 
-use api::wire::{Call, ForgetJob, JobPage, JobView, ListJobs, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{ForgetJob, JobPage, JobView, ListJobs};
 use clap::{ArgGroup, Args};
 use futures_util::future::try_join_all;
 use serde_json::json;
@@ -103,7 +104,7 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
 async fn read(session: &Session, mut call: ListJobs, patience: Duration) -> Result<JobPage, Failure> {
     let mut jobs = Vec::new();
     loop {
-        let reply = session.call(Call::Jobs(call.clone()), patience).await;
+        let reply = session.execute(Call::Jobs(call.clone()), patience).await;
         let reply = reply.map_err(|error| Failure::from(error).of_new_command("`tenure jobs`"))?;
         let Reply::Jobs(page) = reply else { return Err(unexpected_reply()) };
         jobs.extend(page.jobs);
@@ -180,7 +181,7 @@ async fn forget_all(args: &Jobs, session: &Session, jobs: &[JobView]) -> Result<
 
 async fn delete(args: &Jobs, session: &Session, job: &JobView) -> Result<Reply, Failure> {
     let call = ForgetJob { namespace: job.namespace.clone(), name: job.name.clone(), deadline_ms: None };
-    let reply = session.call(Call::ForgetJob(call), args.cluster.patience).await;
+    let reply = session.execute(Call::ForgetJob(call), args.cluster.patience).await;
     reply.map_err(|error| Failure::of_call(error, ". Retry it, or check with `tenure jobs`"))
 }
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, ClaimAll, Extend as ExtendCall, Grant, Release as ReleaseCall, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{ClaimAll, Extend as ExtendCall, Grant, Release as ReleaseCall};
 use clap::Args;
 
 use crate::claim_args::{ClaimArgs, check_names};
@@ -110,7 +111,7 @@ pub(crate) async fn send_claim(
         let names = names.to_vec();
         Call::ClaimAll(ClaimAll { namespace, names, holder, instance, seq, ttl_ms, value, deadline_ms })
     };
-    let failure = match session.call(call, cluster.patience).await {
+    let failure = match session.execute(call, cluster.patience).await {
         Ok(Reply::Blocked(blocked)) => Failure { lease: Some(blocked.name), ..blocked.problem.into() },
         Ok(reply) => return Ok(reply),
         Err(error) => unknown_outcome::with_remedy(error, cluster, names, &identity),

@@ -1,6 +1,7 @@
 //! `tenure members`: lists and changes the cluster's membership.
 
-use api::wire::{Call, ChangeMembers, Member, MemberChange, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{ChangeMembers, Member, MemberChange};
 use clap::{Args, Subcommand};
 
 use super::invitation::{DISK_WARNING, is_managed};

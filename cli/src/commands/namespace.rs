@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::rules::OWN_TTL_SINCE;
 use api::rules::RELEASE_COOLDOWN_MAX;
-use api::wire::{Call, ChangeNamespaces, Hello, NamespaceChange, Namespaces, Reply};
+use api::wire::{ChangeNamespaces, Hello, NamespaceChange, Namespaces};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};

@@ -1,6 +1,7 @@
 //! `tenure queue`: the waiters of one lease or pool, or all that have waiters.
 
-use api::wire::{Call, GetQueue, ListQueues, QueueSummary, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{GetQueue, ListQueues, QueueSummary};
 use clap::Args;
 
 use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
@@ -53,7 +54,7 @@ fn show_waiters(args: &Queue, name: &str) -> Result<(), Failure> {
     let call = Call::Queue(GetQueue { namespace, name: name.to_owned(), limit: Some(args.limit) });
     let queue = runtime()?.block_on(async {
         let (session, patience) = (args.cluster.connect().await?, args.cluster.patience);
-        let reply = session.call(call, patience).await;
+        let reply = session.execute(call, patience).await;
         let reply = reply.map_err(|error| Failure::from(error).of_new_command("`tenure queue`"))?;
         let Reply::Queue(queue) = reply else { return Err(unexpected_reply()) };
         if queue.total == 0 && queue.pool.is_none() && Reader::new(&session, patience).may_omit_pools().await

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Reply, Search};
+use api::calls::{Call, Reply};
+use api::wire::{Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Search};
 use clap::Args;
 use serde::Serialize;
 use tenure_client::Session;
@@ -162,7 +163,7 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
     let (format, patience) = (args.json.format(), args.cluster.patience);
     let (lease, contention) = runtime()?.block_on(async {
         let session = args.cluster.connect().await?;
-        let reply = session.call(Call::Get(call), patience).await?;
+        let reply = session.execute(Call::Get(call), patience).await?;
         let Reply::Lease(lease) = reply else { return Err(unexpected_reply()) };
         let contention = if args.columns.shows_waiters(format) || lease.held.is_none() {
             Reader::new(&session, patience).contention(&lease, args.consistency.stale).await
@@ -269,7 +270,7 @@ async fn count_cooldowns(session: &Session, count: CountCall, args: &Count) -> O
     let state = Some("cooldown".to_owned());
     let search =
         Search { namespace, prefix, state, stale, markers: true, limit: Some(1), ..Search::default() };
-    match session.call(Call::Search(search), args.cluster.patience.min(Duration::from_secs(1))).await {
+    match session.execute(Call::Search(search), args.cluster.patience.min(Duration::from_secs(1))).await {
         Ok(Reply::Rows(page)) => Some(page.matches),
         _ => None,
     }

@@ -7,7 +7,8 @@ mod list;
 
 use std::time::Duration;
 
-use api::wire::{Call, ChangeTokens, CreateToken, Reply, TokenChange, Tokens};
+use api::calls::{Call, Reply};
+use api::wire::{ChangeTokens, CreateToken, TokenChange, Tokens};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};

@@ -2,7 +2,8 @@
 
 use std::io::{IsTerminal, stderr, stdin};
 
-use api::wire::{Call, Hello, Reply, Upgrade, Upgraded};
+use api::calls::{Call, Reply};
+use api::wire::{Hello, Upgrade, Upgraded};
 
 use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};

@@ -1,6 +1,7 @@
 //! `tenure watch`, `history` and `check`: lease events, past grants, and token validation.
 
-use api::wire::{Call, Event, Reply, What};
+use api::calls::{Call, Reply};
+use api::wire::{Event, What};
 use clap::Args;
 
 use crate::connect::{NamespaceArgs, unexpected_reply};

@@ -199,8 +199,22 @@ fn own_code_uses_no_compatibility_types() {
         for file in product_files(&root().join(folder).join("src")) {
             let old = cycles::paths(&code(&file)).into_iter().find(|path| is_old_message(path));
             assert_eq!(old, None, "{}: import it from api::wire", relative(&file));
+            if !relative(&file).contains("compat") {
+                let old = cycles::paths(&code(&file)).into_iter().find(|path| is_old_envelope(path));
+                assert_eq!(old, None, "{}: import it from api::calls or lease::log", relative(&file));
+            }
         }
     }
+}
+
+fn is_old_envelope(path: &[String]) -> bool {
+    matches!(
+        path.iter().map(String::as_str).collect::<Vec<_>>()[..],
+        ["api", "wire", "Call" | "Reply" | "ClientFrame" | "ServerFrame", ..]
+            | ["lease", "Batch" | "Request" | "Command", ..]
+            | ["api", "rules", "Batch" | "Request" | "Command", ..]
+            | ["api", "binary", ..]
+    )
 }
 
 /// Cargo does not look for test files in these crates, so a file without a `mod` would never run.

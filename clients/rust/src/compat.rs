@@ -1,9 +1,19 @@
-//! Entry points for the package `client`, which keeps the behaviour of the first release.
+//! Entry points of earlier releases. The functions serve the package `client`, which keeps the
+//! behaviour of the first release.
 
 use std::time::Duration;
 
+use api::wire;
+
 use crate::error::ApiVersion;
 use crate::{Bearer, ClusterBinding, Download, Endpoint, Error, Options, Session, Tls};
+
+impl Session {
+    /// [`Session::execute`] with the calls and replies of version 0.1.3.
+    pub async fn call(&self, call: wire::Call, deadline: Duration) -> Result<wire::Reply, Error> {
+        self.execute(call.into(), deadline).await?.try_into().map_err(|_| crate::session::unexpected())
+    }
+}
 
 /// See [`Session::open_in`].
 pub fn open(options: Options, binding: ClusterBinding) -> Result<Session, Error> {

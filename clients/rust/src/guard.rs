@@ -14,10 +14,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::calls::Call;
 use api::wire;
 
 use crate::clock::CLOCK_CHECK_INTERVAL;
-use crate::machine::Request;
+use crate::machine::steps::Request;
 use crate::mailbox::{CallMode, Command};
 use crate::session::{SessionState, WAIT_SLACK};
 use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, PoolSizeWarning, Session};
@@ -52,7 +53,7 @@ impl Session {
     /// releases any grant that arrives later.
     pub async fn acquire(&self, acquire: Acquire) -> Result<Grant, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        self.grant(wire::Call::Acquire(acquire.into_call(self.is_direct)), within, None).await
+        self.grant(Call::Acquire(acquire.into_call(self.is_direct)), within, None).await
     }
 
     /// Acquires a lease, and extends it automatically until the guard is dropped. Refused with
@@ -73,8 +74,7 @@ impl Session {
         let version = || self.shared.mailbox.cluster_version.load(std::sync::atomic::Ordering::Relaxed);
         if version() == 0 {
             let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
-            self.reply(CallMode::Waiting, wire::Call::Hello(hello), self.wait_deadline(acquire.timeout))
-                .await?;
+            self.reply(CallMode::Waiting, Call::Hello(hello), self.wait_deadline(acquire.timeout)).await?;
         }
         let is_known = version() >= wire::SCHEDULES_CLUSTER_VERSION;
         self.queue_for(acquire, is_known.then_some(true)).await
@@ -82,10 +82,8 @@ impl Session {
 
     async fn queue_for(&self, acquire: Acquire, standby: Option<bool>) -> Result<Guard, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        let request = Request::Call(wire::Call::Acquire(wire::Acquire {
-            standby,
-            ..acquire.into_call(self.is_direct)
-        }));
+        let request =
+            Request::Call(Call::Acquire(wire::Acquire { standby, ..acquire.into_call(self.is_direct) }));
         let response = self.ask_as(CallMode::OwnInstance, request, within).await?;
         Ok(self.guard(self.grant_in(response, None)?))
     }
@@ -154,7 +152,7 @@ impl Guard {
             return Err(Error::Refused(wire::Problem::new(wire::Code::Lost, message)));
         }
         let extend = self.grant.extend_call(self.session.shared.instance, self.grant.ttl());
-        let call = wire::Call::Extend(wire::Extend { value: Some(value.into()), ..extend });
+        let call = Call::Extend(wire::Extend { value: Some(value.into()), ..extend });
         let result = self.session.grant(call, Some(within), Some(self.grant.validity.clone())).await;
         if matches!(&result, Err(Error::Refused(problem)) if problem.code == wire::Code::Ending) {
             self.grant.validity.set_extend_refusal(LossReason::Revoked { reason: None });

@@ -1,5 +1,6 @@
 //! The holder name for a program that chooses none.
 
+use api::calls::{Call, Reply};
 use api::wire;
 
 use crate::mailbox::CallMode;
@@ -50,8 +51,8 @@ impl Session {
         // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
         let within = (mode == CallMode::Immediate).then_some(self.deadline);
-        let reply = self.reply(mode, wire::Call::Hello(hello), within).await?;
-        let wire::Reply::Welcome(welcome) = reply else { return Err(unexpected()) };
+        let reply = self.reply(mode, Call::Hello(hello), within).await?;
+        let Reply::Welcome(welcome) = reply else { return Err(unexpected()) };
         self.shared.credential_holder.get_or_init(|| welcome.holder.as_deref().map(Box::from));
         Ok(welcome.holder)
     }

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use api::wire::{Code, Problem};
 
-use crate::machine::Request;
+use crate::machine::steps::Request;
 use crate::namespace_warning::taken_namespace;
 use crate::{Endpoint, Error};
 

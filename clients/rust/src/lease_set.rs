@@ -3,11 +3,13 @@
 use std::ops::Deref;
 use std::time::Duration;
 
+use api::calls::Reply;
 use api::wire;
 use futures_util::future::{join_all, select_all};
 
 use crate::clock::millis;
-use crate::machine::{Request, Response, normalized};
+use crate::machine::normalized;
+use crate::machine::steps::{Request, Response};
 use crate::session::unexpected;
 use crate::{Error, Guard, LeaseSetError, Loss, LossReason, Session};
 
@@ -77,7 +79,7 @@ impl Session {
                 let guards = grants.into_iter().map(|grant| Ok(self.guard(self.grant_in(grant?, None)?)));
                 guards.collect::<Result<_, _>>().map(Guards)
             }
-            Response::Reply(wire::Reply::Blocked(wire::Blocked { name, problem })) => {
+            Response::Reply(Reply::Blocked(wire::Blocked { name, problem })) => {
                 Err(LeaseSetError { error: Error::Refused(problem), name: Some(name) })
             }
             _ => Err(unexpected().into()),

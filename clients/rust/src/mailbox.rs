@@ -9,13 +9,15 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Waker;
 
+use api::calls::Call;
 use api::wire;
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
 use crate::fork::Origin;
-use crate::machine::{Instance, OpId, Request, Response};
+use crate::machine::steps::{Request, Response};
+use crate::machine::{Instance, OpId};
 use crate::public_instance::PublicInstance;
 use crate::small_map::SmallMap;
 use crate::validity::Validity;
@@ -67,10 +69,8 @@ pub(crate) enum CallMode {
 impl CallMode {
     pub(crate) fn of(request: &Request) -> CallMode {
         match request {
-            Request::Call(wire::Call::Acquire(wire::Acquire { timeout_ms: Some(0), .. })) => {
-                CallMode::Immediate
-            }
-            Request::Call(wire::Call::Acquire(_) | wire::Call::Wait(_)) => CallMode::Waiting,
+            Request::Call(Call::Acquire(wire::Acquire { timeout_ms: Some(0), .. })) => CallMode::Immediate,
+            Request::Call(Call::Acquire(_) | Call::Wait(_)) => CallMode::Waiting,
             Request::HoldAll { timeout, .. } if timeout.is_none_or(|it| !it.is_zero()) => CallMode::Waiting,
             _ => CallMode::Immediate,
         }
@@ -89,8 +89,8 @@ pub(crate) enum NewGrants {
 impl NewGrants {
     pub(crate) fn of(request: &Request) -> NewGrants {
         match request {
-            Request::Call(wire::Call::Extend(_)) => NewGrants::None,
-            Request::Call(wire::Call::Bulk(steps)) => {
+            Request::Call(Call::Extend(_)) => NewGrants::None,
+            Request::Call(Call::Bulk(steps)) => {
                 let claims = (0..steps.len()).filter(|at| matches!(steps[*at], wire::Step::Claim(_)));
                 NewGrants::Steps(claims.collect())
             }

@@ -5,10 +5,11 @@
 
 use std::sync::{Once, OnceLock};
 
-use api::wire::{Call, Step};
+use api::calls::Call;
+use api::wire::Step;
 use input::variables;
 
-use crate::machine::Request;
+use crate::machine::steps::Request;
 use crate::{normalized, warning};
 
 /// The variable's namespace, once [`crate::Options::from_env`] has seen it. It is static, because

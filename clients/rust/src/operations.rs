@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::wire;
 
-use crate::machine::Request;
+use crate::machine::steps::Request;
 use crate::mailbox::CallMode;
 use crate::session::unexpected;
 use crate::{Error, Grant, LossReason, Revocation, Session, Transfer};
@@ -15,27 +16,27 @@ impl Session {
     /// is not waiting, the session releases the lease.
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
-        let call = wire::Call::Transfer(grant.transfer_call(self.shared.instance, transfer));
+        let call = Call::Transfer(grant.transfer_call(self.shared.instance, transfer));
         self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Revokes a grant, as an operator.
     pub async fn revoke(&self, revoke: wire::Revoke) -> Result<Revocation, Error> {
-        match self.answer(wire::Call::Revoke(revoke)).await? {
-            wire::Reply::Released(released) => Ok(Revocation::Ended(released)),
-            wire::Reply::Ending(ending) => Ok(Revocation::Ending(ending)),
+        match self.answer(Call::Revoke(revoke)).await? {
+            Reply::Released(released) => Ok(Revocation::Ended(released)),
+            Reply::Ending(ending) => Ok(Revocation::Ending(ending)),
             _ => Err(unexpected()),
         }
     }
 
     /// Pins a lease, so that its grant does not expire.
     pub async fn pin(&self, pin: wire::Pin) -> Result<(), Error> {
-        self.answer(wire::Call::Pin(pin)).await.map(|_| ())
+        self.answer(Call::Pin(pin)).await.map(|_| ())
     }
 
     /// Removes a pin.
     pub async fn unpin(&self, unpin: wire::Unpin) -> Result<(), Error> {
-        self.answer(wire::Call::Unpin(unpin)).await.map(|_| ())
+        self.answer(Call::Unpin(unpin)).await.map(|_| ())
     }
 
     /// Reads one lease.
@@ -60,29 +61,29 @@ impl Session {
 
     /// Lists the waiters of a lease, in order. An older server refuses with `bad_request`.
     pub async fn queue(&self, queue: wire::GetQueue) -> Result<wire::LeaseQueue, Error> {
-        self.answer(wire::Call::Queue(queue)).await.and_then(waiters)
+        self.answer(Call::Queue(queue)).await.and_then(waiters)
     }
 
     /// Reads a page of leases.
     pub async fn list(&self, list: wire::List) -> Result<wire::Page, Error> {
-        self.answer(wire::Call::List(list)).await.and_then(page)
+        self.answer(Call::List(list)).await.and_then(page)
     }
 
     /// Counts the leases that are held.
     pub async fn count(&self, count: wire::Count) -> Result<wire::Counted, Error> {
-        self.answer(wire::Call::Count(count)).await.and_then(counted)
+        self.answer(Call::Count(count)).await.and_then(counted)
     }
 
     /// Lists ended grants, newest first.
     pub async fn history(&self, history: wire::History) -> Result<wire::Ends, Error> {
-        self.answer(wire::Call::History(history)).await.and_then(ends)
+        self.answer(Call::History(history)).await.and_then(ends)
     }
 
     /// Checks that a token belongs to the lease's current grant, for fencing. Otherwise the call is
     /// refused with `stale_token` or `lost`.
     pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<wire::Checked, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        self.answer(wire::Call::Check(wire::Check { namespace, name, token })).await.and_then(checked)
+        self.answer(Call::Check(wire::Check { namespace, name, token })).await.and_then(checked)
     }
 
     /// Waits until the lease is free, or until `timeout`. Pass the revision of a refused claim as
@@ -96,7 +97,7 @@ impl Session {
     ) -> Result<wire::Free, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         let timeout_ms = timeout.map(crate::clock::millis);
-        let call = wire::Call::Wait(wire::Wait { namespace, name, after, timeout_ms });
+        let call = Call::Wait(wire::Wait { namespace, name, after, timeout_ms });
         let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
         self.reply(CallMode::Waiting, call, within).await.and_then(free)
     }
@@ -117,7 +118,7 @@ impl Session {
         self.check_usable()?;
         // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
-        match self.reply(mode, wire::Call::Hello(hello), within).await {
+        match self.reply(mode, Call::Hello(hello), within).await {
             // An old server does not know the field `needs`.
             Err(Error::Refused(problem)) if problem.code == wire::Code::BadRequest => {
                 let message = format!(
@@ -130,43 +131,43 @@ impl Session {
         }
     }
 
-    async fn answer(&self, call: wire::Call) -> Result<wire::Reply, Error> {
+    async fn answer(&self, call: Call) -> Result<Reply, Error> {
         self.reply(CallMode::Immediate, call, Some(self.deadline)).await
     }
 }
 
-fn get(namespace: &str, name: &str) -> wire::Call {
-    wire::Call::Get(wire::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false })
+fn get(namespace: &str, name: &str) -> Call {
+    Call::Get(wire::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false })
 }
 
-fn welcome(reply: wire::Reply) -> Result<wire::Welcome, Error> {
-    if let wire::Reply::Welcome(welcome) = reply { Ok(welcome) } else { Err(unexpected()) }
+fn welcome(reply: Reply) -> Result<wire::Welcome, Error> {
+    if let Reply::Welcome(welcome) = reply { Ok(welcome) } else { Err(unexpected()) }
 }
 
-fn waiters(reply: wire::Reply) -> Result<wire::LeaseQueue, Error> {
-    if let wire::Reply::Queue(queue) = reply { Ok(queue) } else { Err(unexpected()) }
+fn waiters(reply: Reply) -> Result<wire::LeaseQueue, Error> {
+    if let Reply::Queue(queue) = reply { Ok(queue) } else { Err(unexpected()) }
 }
 
-fn free(reply: wire::Reply) -> Result<wire::Free, Error> {
-    if let wire::Reply::Free(free) = reply { Ok(free) } else { Err(unexpected()) }
+fn free(reply: Reply) -> Result<wire::Free, Error> {
+    if let Reply::Free(free) = reply { Ok(free) } else { Err(unexpected()) }
 }
 
-fn lease(reply: wire::Reply) -> Result<wire::Lease, Error> {
-    if let wire::Reply::Lease(lease) = reply { Ok(*lease) } else { Err(unexpected()) }
+fn lease(reply: Reply) -> Result<wire::Lease, Error> {
+    if let Reply::Lease(lease) = reply { Ok(*lease) } else { Err(unexpected()) }
 }
 
-fn page(reply: wire::Reply) -> Result<wire::Page, Error> {
-    if let wire::Reply::Page(page) = reply { Ok(page) } else { Err(unexpected()) }
+fn page(reply: Reply) -> Result<wire::Page, Error> {
+    if let Reply::Page(page) = reply { Ok(page) } else { Err(unexpected()) }
 }
 
-fn counted(reply: wire::Reply) -> Result<wire::Counted, Error> {
-    if let wire::Reply::Counted(counted) = reply { Ok(counted) } else { Err(unexpected()) }
+fn counted(reply: Reply) -> Result<wire::Counted, Error> {
+    if let Reply::Counted(counted) = reply { Ok(counted) } else { Err(unexpected()) }
 }
 
-fn ends(reply: wire::Reply) -> Result<wire::Ends, Error> {
-    if let wire::Reply::Ends(ends) = reply { Ok(ends) } else { Err(unexpected()) }
+fn ends(reply: Reply) -> Result<wire::Ends, Error> {
+    if let Reply::Ends(ends) = reply { Ok(ends) } else { Err(unexpected()) }
 }
 
-fn checked(reply: wire::Reply) -> Result<wire::Checked, Error> {
-    if let wire::Reply::Checked(checked) = reply { Ok(checked) } else { Err(unexpected()) }
+fn checked(reply: Reply) -> Result<wire::Checked, Error> {
+    if let Reply::Checked(checked) = reply { Ok(checked) } else { Err(unexpected()) }
 }

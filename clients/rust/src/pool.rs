@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::wire;
 
 use crate::{Acquire, Error, Guard, PoolSizeWarning, Session};
@@ -18,14 +19,13 @@ impl Session {
     /// to use a larger size, the session logs a warning and sets [`Guard::pool_warning`].
     pub async fn hold_slot(&self, acquire: Acquire, slots: u32) -> Result<Guard, Error> {
         let (pool, within) = (acquire.name.clone(), self.wait_deadline(acquire.timeout));
-        let call =
-            wire::Call::Acquire(wire::Acquire { slots: Some(slots), ..acquire.into_call(self.is_direct) });
+        let call = Call::Acquire(wire::Acquire { slots: Some(slots), ..acquire.into_call(self.is_direct) });
         let mut guard = self.guard(self.grant(call, within, None).await?);
         // The warning is only advice, so the read needs no quorum, and its failure is ignored.
         let namespace = guard.grant().namespace().to_owned();
         let get = wire::Get { namespace, name: format!("{pool}/{slots}"), stale: true };
-        let beyond = self.call(wire::Call::Get(get), SIZE_CHECK_TIMEOUT.min(guard.remaining() / 2)).await;
-        if let Ok(wire::Reply::Lease(lease)) = beyond
+        let beyond = self.execute(Call::Get(get), SIZE_CHECK_TIMEOUT.min(guard.remaining() / 2)).await;
+        if let Ok(Reply::Lease(lease)) = beyond
             && let Some(held) = lease.held
         {
             let warning = PoolSizeWarning { pool, slots, holder: held.holder };

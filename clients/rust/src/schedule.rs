@@ -18,7 +18,8 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
-use api::wire::{Call, GetSchedule, Occurrence, Reply, SCHEDULES_CLUSTER_VERSION, SchedulePlan};
+use api::calls::{Call, Reply};
+use api::wire::{GetSchedule, Occurrence, SCHEDULES_CLUSTER_VERSION, SchedulePlan};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 

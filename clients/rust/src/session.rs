@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::wire;
 use futures_util::FutureExt as _;
 use tokio::sync::{Semaphore, oneshot};
@@ -13,7 +14,8 @@ use tokio::sync::{Semaphore, oneshot};
 use crate::clock::millis;
 use crate::closing::Closing;
 use crate::error::ApiVersion;
-use crate::machine::{OpId, Request, Response};
+use crate::machine::OpId;
+use crate::machine::steps::{Request, Response};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants};
 use crate::namespace_warning::warn_if_unexpected;
 use crate::task::Task;
@@ -197,12 +199,12 @@ impl Session {
     /// Claims a free lease. An unanswered attempt is retried on another endpoint until the
     /// deadline. If the caller stops waiting, the session releases any grant that arrives later.
     pub async fn claim(&self, claim: Claim) -> Result<Grant, Error> {
-        self.grant(wire::Call::Claim(claim.into_call()), Some(self.deadline), None).await
+        self.grant(Call::Claim(claim.into_call()), Some(self.deadline), None).await
     }
 
     /// Moves the grant's deadline to at least `ttl` from now.
     pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Result<Grant, Error> {
-        let call = wire::Call::Extend(grant.extend_call(self.shared.instance, ttl));
+        let call = Call::Extend(grant.extend_call(self.shared.instance, ttl));
         self.grant(call, Some(self.deadline), Some(grant.validity.clone())).await
     }
 
@@ -221,7 +223,7 @@ impl Session {
         grant.end_for_release();
         let release = |cooldown_ms| {
             let call = wire::Release { cooldown_ms, ..grant.release_call(self.shared.instance) };
-            self.ask(Request::Call(wire::Call::Release(call)), Some(self.deadline))
+            self.ask(Request::Call(Call::Release(call)), Some(self.deadline))
         };
         let cooldown_ms = Some(millis(cooldown)).filter(|ms| *ms > 0);
         let result = release(cooldown_ms).await;
@@ -254,7 +256,7 @@ impl Session {
     pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<StepOutput, Error>>, Error> {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
-        let done = self.ask(Request::Call(wire::Call::Bulk(steps)), Some(self.deadline)).await?;
+        let done = self.ask(Request::Call(Call::Bulk(steps)), Some(self.deadline)).await?;
         let Response::Bulk(parts) = done else { return Err(unexpected()) };
         Ok(parts
             .into_iter()
@@ -280,7 +282,7 @@ impl Session {
 
     pub(crate) async fn grant(
         &self,
-        call: wire::Call,
+        call: Call,
         within: Option<Duration>,
         validity: Option<Arc<Validity>>,
     ) -> Result<Grant, Error> {
@@ -310,7 +312,7 @@ impl Session {
                     self.shared.clock.clone(),
                 )))
             }
-            Response::Reply(wire::Reply::Released(_)) => Ok(StepOutput::Released),
+            Response::Reply(Reply::Released(_)) => Ok(StepOutput::Released),
             _ => Err(unexpected()),
         }
     }
@@ -324,9 +326,9 @@ impl Session {
     pub(crate) async fn reply(
         &self,
         mode: CallMode,
-        call: wire::Call,
+        call: Call,
         within: Option<Duration>,
-    ) -> Result<wire::Reply, Error> {
+    ) -> Result<Reply, Error> {
         match self.ask_as(mode, Request::Call(call), within).await? {
             Response::Reply(reply) => Ok(reply),
             _ => Err(unexpected()),

@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
 use api::wire;
 use tokio::sync::oneshot;
 
@@ -22,7 +23,8 @@ use self::token_watch::TokenWatch;
 use crate::alarm::Alarm;
 use crate::error::ApiVersion;
 use crate::feed::Feed;
-use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response, takes_lease};
+use crate::machine::steps::{Effect, Input, Request, Response};
+use crate::machine::{Config, End, LinkId, Machine, OpId, takes_lease};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants, Queue};
 use crate::rejections::{Rejection, Rejections};
 use crate::resolver::Resolver;
@@ -141,7 +143,7 @@ impl Task {
             Command::Watch { op, watch, ends, answer, feed } => {
                 self.add_caller(op, Caller { answer, new_grants: NewGrants::None, mode: CallMode::Waiting });
                 self.feeds.insert(op, feed);
-                Input::Ask { op, ask: Request::Call(wire::Call::Watch(watch)), ends }
+                Input::Ask { op, ask: Request::Call(Call::Watch(watch)), ends }
             }
             Command::Abandon { op } => {
                 self.mailbox.instance.end_call(op, || {});
@@ -175,10 +177,10 @@ impl Task {
             let drawn = public_instance::draw();
             self.machine.supply_instance(drawn);
             match ask {
-                Request::Call(wire::Call::Acquire(acquire)) if mode == CallMode::OwnInstance => {
+                Request::Call(Call::Acquire(acquire)) if mode == CallMode::OwnInstance => {
                     self.machine.give_own_instance(acquire)
                 }
-                Request::Call(wire::Call::Acquire(wire::Acquire { slots: Some(_), .. })) => {}
+                Request::Call(Call::Acquire(wire::Acquire { slots: Some(_), .. })) => {}
                 _ => self.mailbox.instance.begin_call(op, drawn),
             }
         }
@@ -252,7 +254,7 @@ impl Task {
         {
             self.machine.retire_link(self.now, *link, &mut effects);
         }
-        self.machine.step(self.now, input, &mut effects);
+        self.machine.handle(self.now, input, &mut effects);
         if let Some((link, cluster, _)) = &welcome
             && self.machine.cluster().is_some_and(|own| own != cluster)
             && let Some(transport) = self.transport(*link)
@@ -364,11 +366,11 @@ impl Task {
         }
     }
 
-    fn send(&mut self, link: LinkId, frame: &wire::ClientFrame) {
+    fn send(&mut self, link: LinkId, frame: &ClientFrame) {
         let Some(socket) = self.transport(link).and_then(Transport::socket) else { return };
         let Err(problem) = socket.send(frame) else { return };
         // The frame was not sent. Report the error as the server would.
-        let frame = wire::ServerFrame::reply(frame.id, wire::Reply::Error(problem));
+        let frame = ServerFrame::reply(frame.id, Reply::Error(problem));
         self.inputs.push_back(Input::Answer { link, frame });
     }
 
@@ -388,7 +390,7 @@ impl Task {
 /// The connection, the cluster id and the cluster version of a welcome.
 fn welcome_of(input: &Input) -> Option<(LinkId, String, u32)> {
     let Input::Answer { link, frame } = input else { return None };
-    let Some(wire::Reply::Welcome(welcome)) = &frame.reply else { return None };
+    let Some(Reply::Welcome(welcome)) = &frame.reply else { return None };
     Some((*link, welcome.cluster.clone(), welcome.cluster_version.unwrap_or(1)))
 }
 

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use api::calls::Reply;
 use api::wire;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
-use crate::machine::{OpId, Response};
+use crate::machine::OpId;
+use crate::machine::steps::Response;
 use crate::mailbox::Command;
 use crate::session::unexpected;
 use crate::{Error, Session, Unavailable};
@@ -43,7 +45,7 @@ impl Session {
             Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0, ended: false };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Error::Unavailable(Unavailable::Closed));
-        let Response::Reply(wire::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
+        let Response::Reply(Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
             return Err(unexpected());
         };
         watcher.revision = after.unwrap_or(watching.revision);

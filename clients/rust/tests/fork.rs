@@ -12,7 +12,8 @@ use std::io::{Read, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use api::wire::{Call, Reply, Watching};
+use api::calls::{Call, Reply};
+use api::wire::Watching;
 use fork::Fork;
 use futures_util::FutureExt as _;
 use member::{claim, connected};

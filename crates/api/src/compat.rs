@@ -1,13 +1,15 @@
 //! The version 0.1.0 definitions of messages that have since gained fields or variants.
 //!
 //! Programs build these structs with literals and match these enums exhaustively, so a new field or
-//! variant would break them. Each type converts to and from its namesake in [`crate::wire`], which
-//! alone defines the JSON.
+//! variant would break them. Each type converts to and from its namesake in [`crate::wire`], and
+//! has that type's JSON. `envelopes` and `binary` do the same for version 0.1.3.
 
 #[macro_use]
 mod macros;
 
+pub mod binary;
 pub(crate) mod credentials;
+pub(crate) mod envelopes;
 
 use std::convert::Infallible;
 
@@ -19,12 +21,13 @@ use crate::{
 };
 
 mod current {
+    pub(super) use super::envelopes::*;
     pub(super) use crate::{call::*, frame::*, inspect::*, namespaces::*, reply::*, tokens::*};
 }
 
-/// A message uses a field or variant that its type at the crate's root lacks.
+/// A message uses a field or variant that a released type lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is newer than this type: use the type of the same name in api::wire")]
+#[error("`{0}` is newer than this type: use the type of the same name in api::wire or api::calls")]
 pub struct NewerMessage(&'static str);
 
 impl From<Infallible> for NewerMessage {
@@ -184,53 +187,7 @@ frozen_enum! {
     }
 }
 
-frozen_struct! {
-    #[derive(Debug)]
-    ClientFrame { id: u64, call: Call => From::from }
-}
-
-frozen_struct! {
-    #[derive(Debug)]
-    ServerFrame { id: Option<u64>, reply: Option<Reply> => optional, push: Option<Push> }
-}
-
-impl TryFrom<current::ClientFrame> for ClientFrame {
-    type Error = NewerMessage;
-
-    fn try_from(frame: current::ClientFrame) -> Result<ClientFrame, NewerMessage> {
-        Ok(ClientFrame { id: frame.id, call: frame.call.try_into()? })
-    }
-}
-
-impl TryFrom<current::ServerFrame> for ServerFrame {
-    type Error = NewerMessage;
-
-    fn try_from(frame: current::ServerFrame) -> Result<ServerFrame, NewerMessage> {
-        let reply = frame.reply.map(Reply::try_from).transpose()?;
-        Ok(ServerFrame { id: frame.id, reply, push: frame.push })
-    }
-}
-
-impl Call {
-    /// Whether the call can change state. If such a call gets no reply, its outcome is unknown.
-    pub fn has_effect(&self) -> bool {
-        // The frequent calls need no copy.
-        matches!(self, Call::Claim(_) | Call::Extend(_) | Call::Bulk(_))
-            || current::Call::from(self.clone()).has_effect()
-    }
-}
-
-impl ServerFrame {
-    /// The frame that answers call `id`.
-    pub fn reply(id: u64, reply: Reply) -> Self {
-        Self { id: Some(id), reply: Some(reply), push: None }
-    }
-
-    /// The frame for a notification.
-    pub fn push(push: Push) -> Self {
-        Self { id: None, reply: None, push: Some(push) }
-    }
-}
+frozen_frames!();
 
 fn optional<A, B: From<A>>(message: Option<A>) -> Option<B> {
     message.map(B::from)

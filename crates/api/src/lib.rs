@@ -19,16 +19,17 @@
 //! * An unknown field in a request is rejected by name, so that a misspelt option is noticed.
 //! * Replies arrive in any order. The `id` matches a reply to its call.
 //!
-//! [`wire`] has the current messages. The root has those of version 0.1.0, which stay valid.
-//! [`binary`] has a faster encoding of the most frequent frames.
+//! [`calls`] has the current calls and replies, and [`wire`] has their payloads. The root has the
+//! messages of version 0.1.0, which stay valid.
+//! [`calls::binary`] has a faster encoding of the most frequent frames.
 //!
 //! This crate has no logic: the server validates names and computes times.
 //!
 //! The default feature `openapi` derives an OpenAPI schema for each message. The doc comments of
 //! the messages become the descriptions in `docs/openapi.json`.
 
-pub mod binary;
 mod call;
+pub mod calls;
 mod claim_all;
 mod compat;
 mod debug;
@@ -60,6 +61,7 @@ pub mod wire;
 mod yaml;
 
 pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
+pub use compat::binary;
 pub use compat::credentials::{CallerIdentity, ChangeTokens, CreateToken, TokenChange, TokenView, Tokens};
 pub use compat::{
     Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, LeaseQueue,

@@ -1,12 +1,11 @@
-//! All messages of the current protocol.
-//!
-//! The types here grow with the protocol. For a program to compile with later versions, it must end
-//! its struct literals with `..Default::default()`, and its matches with a wildcard arm.
+//! The messages of version 0.1.3, which never change. The payloads are current, but [`Call`],
+//! [`Reply`] and the frames have successors in [`crate::calls`].
 //!
 //! The types at the crate's root never change. Where one differs from its namesake here, `From`
 //! converts it to the current type, and `From` or `TryFrom` converts it back.
 
 pub use crate::compat::NewerMessage;
+pub use crate::compat::envelopes::{Call, ClientFrame, Reply, ServerFrame};
 pub use crate::{
     NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, invitations::*,
     jobs::*, limit_usage::*, members::*, namespaces::*, problem::*, read::*, recent::*, reply::*,

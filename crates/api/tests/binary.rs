@@ -5,7 +5,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
-use tenure_api::binary::{DecodeError, decode_call, decode_reply, encode_call, encode_reply};
+use tenure_api::calls::binary::{DecodeError, decode_call, decode_reply, encode_call, encode_reply};
+use tenure_api::calls::{Call, ClientFrame, Reply, ServerFrame};
 use tenure_api::wire::*;
 
 fn call_bytes(frame: &ClientFrame) -> Vec<u8> {
@@ -83,7 +84,7 @@ proptest! {
 
     #[test]
     fn call_has_exactly_one_encoding(id: u64, call in call(), edit: (Index, u8)) {
-        check(ClientFrame { id, call }, call_bytes, decode_call, edit);
+        check(ClientFrame::new(id, call), call_bytes, decode_call, edit);
     }
 
     #[test]

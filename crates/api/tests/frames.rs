@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tenure_api::wire::{ClientFrame, ServerFrame};
+use tenure_api::calls::{ClientFrame, ServerFrame};
 
 /// Server frames that cover every kind of JSON value.
 const SERVER_FRAMES: [&str; 8] = [
@@ -156,7 +156,7 @@ fn frozen_call_round_trips_or_rejects_a_newer_field() {
     for (call, field) in calls {
         assert!(read::<tenure_api::Call>(&call.replace('@', "")), "{call}");
         let newer = call.replace('@', field);
-        assert!(read::<tenure_api::wire::Call>(&newer) && !read::<tenure_api::Call>(&newer), "{newer}");
+        assert!(read::<tenure_api::calls::Call>(&newer) && !read::<tenure_api::Call>(&newer), "{newer}");
     }
 }
 
@@ -166,7 +166,7 @@ fn only_the_current_reply_keeps_the_name_of_a_refusal() {
     let problem = tenure_api::Problem::new(tenure_api::Code::Held, "m");
     assert_eq!(tenure_api::Reply::Error(problem.clone()), serde_json::from_str(text).unwrap());
     let blocked = tenure_api::wire::Blocked { name: "b".to_owned(), problem };
-    assert_eq!(tenure_api::wire::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
+    assert_eq!(tenure_api::calls::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
 }
 
 #[test]

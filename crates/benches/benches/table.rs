@@ -8,6 +8,7 @@ use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 const LEASES: u64 = 1_000_000;
@@ -45,8 +46,8 @@ fn claim(n: u64, ttl_s: u64) -> Command {
 }
 
 fn batch(stamp_ms: u64, commands: impl Iterator<Item = Command>) -> Batch {
-    let requests = commands.map(|command| Request { not_after: None, command }).collect();
-    Batch { term: TERM, stamp: Time::from_nanos(stamp_ms * 1_000_000), sweep: SWEEP_MAX, requests }
+    let requests = commands.map(|command| Request::new(None, command)).collect();
+    Batch::new(TERM, Time::from_nanos(stamp_ms * 1_000_000), SWEEP_MAX, requests)
 }
 
 /// Fills a table with 256 claims per batch, one batch per millisecond.
@@ -54,7 +55,7 @@ fn full(ttl_s: u64) -> Table {
     let mut table = Table::new(0);
     for first in (0..LEASES).step_by(BATCH as usize) {
         let commands = (first..(first + BATCH).min(LEASES)).map(|n| claim(n, ttl_s));
-        table.apply(TERM, &batch(first / BATCH, commands));
+        table.apply_batch(TERM, &batch(first / BATCH, commands));
     }
     assert_eq!(table.count(&Filter::default()), LEASES);
     table
@@ -83,8 +84,10 @@ fn memory() {
     for first in (0..LEASES).step_by(BATCH as usize) {
         let ttl = Ttl::from_millis(3_600_000);
         let tokens = (first + 1..=(first + BATCH).min(LEASES)).map(Token::from_u64);
-        let applied = table
-            .apply(TERM, &batch(10_000 + first / BATCH, tokens.map(|token| Command::Extend { token, ttl })));
+        let applied = table.apply_batch(
+            TERM,
+            &batch(10_000 + first / BATCH, tokens.map(|token| Command::Extend { token, ttl })),
+        );
         assert!(applied.outcomes.iter().all(|outcome| matches!(outcome, Outcome::Extended(_))));
         table.upcoming_deadline();
     }
@@ -103,7 +106,7 @@ fn timed(
     while done < count {
         let batch = make(table);
         let start = Instant::now();
-        let applied = table.apply(TERM, black_box(&batch));
+        let applied = table.apply_batch(TERM, black_box(&batch));
         spent += start.elapsed();
         assert!(applied.outcomes.iter().all(is_good));
         done += BATCH;
@@ -131,7 +134,7 @@ fn commands(c: &mut Criterion) {
             for _ in 0..count.div_ceil(BATCH) {
                 let batch = extends(&table, &mut rng);
                 let start = Instant::now();
-                black_box(table.apply(TERM, &batch));
+                black_box(table.apply_batch(TERM, &batch));
                 black_box(table.upcoming_deadline());
                 spent += start.elapsed();
             }
@@ -180,13 +183,13 @@ fn sweeps(c: &mut Criterion) {
             for _ in 0..count {
                 for _ in 0..16_384 / BATCH {
                     let stamp = table.now().as_nanos() / 1_000_000;
-                    table.apply(TERM, &batch(stamp, (next..next + BATCH).map(|n| claim(n, 1))));
+                    table.apply_batch(TERM, &batch(stamp, (next..next + BATCH).map(|n| claim(n, 1))));
                     next += BATCH;
                 }
                 let mut now = table.now().as_nanos() / 1_000_000 + 2_000;
                 let start = Instant::now();
                 while table.count(&Filter::default()) > LEASES {
-                    black_box(table.apply(TERM, &batch(now, std::iter::empty())));
+                    black_box(table.apply_batch(TERM, &batch(now, std::iter::empty())));
                     now += 1;
                 }
                 spent += start.elapsed();

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use lease::{Command, DEADLINE_DEFAULT, Namespace, Outcome, Refusal, Table, Ttl};
+use lease::log::Command;
+use lease::{DEADLINE_DEFAULT, Namespace, Outcome, Refusal, Table, Ttl};
 use prost::Message;
 use replica::shares::{Resource, Slot};
 use replica::{Answer, GrantIdentity, Handle, Patience, Reading, Unavailable};

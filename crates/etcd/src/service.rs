@@ -8,7 +8,8 @@ use std::future::Future;
 use std::sync::Arc;
 
 use axum::http::request::Parts;
-use lease::{Command, Holder, Namespace, Ttl};
+use lease::log::Command;
+use lease::{Holder, Namespace, Ttl};
 use replica::shares::Account;
 use replica::{Answer, GrantIdentity, Handle, Patience, Unavailable};
 

@@ -1,4 +1,8 @@
-//! The names of version 0.1.0. Clients reach this crate as `api::rules`.
+//! The names and types of earlier releases. Clients reach this crate as `api::rules`.
+
+mod envelopes;
+
+pub use envelopes::{Batch, Command, Request};
 
 /// The former name of [`crate::BatchResult`].
 #[deprecated(note = "use `BatchResult`")]

@@ -1,7 +1,7 @@
 //! The lease rules: which holder has which key, until when, and with which fencing token.
 //!
 //! This crate is pure: no I/O, clock, randomness, async or threads, and no dependency but `std`.
-//! Every member calls [`Table::apply`] for each committed [`Batch`] and gets the same result.
+//! Every member calls [`Table::apply_batch`] for each committed [`log::Batch`] and gets the same result.
 //!
 //! # Terms
 //!
@@ -22,7 +22,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `types`, `time`, `text`, `limits`, `command`, `outcome`, `event` | inputs and outputs |
+//! | `types`, `time`, `text`, `limits`, [`log`], `command`, `outcome`, `event` | inputs and outputs |
 //! | `versions` | which features a cluster may use |
 //! | `table`, `claim_all` | apply a batch |
 //! | `rules`, `overtaken` | decide which commands are refused |
@@ -56,6 +56,7 @@ mod key_writes;
 pub mod keys;
 mod limits;
 mod lineage;
+pub mod log;
 pub mod mutants;
 mod names;
 mod namespace;

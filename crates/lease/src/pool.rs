@@ -63,9 +63,8 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        Batch, Command, Holder, Instance, NAME_BYTES_MAX, Namespace, Request, Seq, TTL_DEFAULT, Time,
-    };
+    use crate::log::{Batch, Command, Request};
+    use crate::{Holder, Instance, NAME_BYTES_MAX, Namespace, Seq, TTL_DEFAULT, Time};
 
     fn key(name: &str) -> Key {
         Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse(name).unwrap() }
@@ -100,7 +99,7 @@ mod tests {
             let requests =
                 claims.map(|claim| Request { not_after: None, command: Command::Claim(claim) }).collect();
             let mut table = Table::new(0);
-            table.apply(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
+            table.apply_batch(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
             let found = [2, 3].map(|slots| table.held_pool_slot(&claim("a", 1), slots).map(|(slot, _)| slot));
             assert_eq!(found, [None, Some(2)], "{others} other leases");
         }

@@ -1,5 +1,5 @@
-//! Decides whether a command is refused, and why. [`Table::apply`] and the dry run
-//! [`Table::refusal`] share this code.
+//! Decides whether a command is refused, and why. [`Table::apply_batch`] and the dry run
+//! [`Table::predict_refusal`] share this code.
 //!
 //! A command is validated after any overdue grant or cooldown of its lease has ended. The checks
 //! run in this order: cluster version, overtaken claim (`late`), ttl, current holder, capacity.
@@ -21,11 +21,12 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use crate::log::Command;
 use crate::record::{Grant, Lease, Slot};
 use crate::{
-    Change, Claim, Command, End, EndReason, Entity, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX,
-    Namespace, NamespaceSettings, OWN_TTL_SINCE, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource,
-    RevokeWhen, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
+    Change, Claim, End, EndReason, Entity, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace,
+    NamespaceSettings, OWN_TTL_SINCE, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource, RevokeWhen,
+    Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
 };
 
 impl Table {
@@ -34,7 +35,7 @@ impl Table {
     ///
     /// Only the command's own lease is expired first. A namespace that is full of overdue, unswept
     /// grants still counts as full.
-    pub fn refusal(&self, now: Time, command: &Command) -> Option<Refusal> {
+    pub fn predict_refusal(&self, now: Time, command: &Command) -> Option<Refusal> {
         if let Err(refusal) = self.settings.require(command.since()) {
             return Some(refusal);
         }

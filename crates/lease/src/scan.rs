@@ -128,12 +128,13 @@ impl Records {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::{Batch, Command, Request};
     use crate::non_ascii::JOURNAL_MAX;
-    use crate::{Batch, Claim, Command, Holder, Instance, Name, Request, Seq, TTL_DEFAULT, Time, Token};
+    use crate::{Claim, Holder, Instance, Name, Seq, TTL_DEFAULT, Time, Token};
 
     fn apply(table: &mut Table, command: Command) {
         let requests = vec![Request { not_after: None, command }];
-        table.apply(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
+        table.apply_batch(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
     }
 
     fn claim(table: &mut Table, [namespace, name, holder]: [&str; 3]) {

@@ -36,15 +36,16 @@ use crate::application::Applications;
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::keys::Keys;
+use crate::log::{Batch, Command, Request};
 use crate::namespace::Namespaces;
 use crate::non_ascii::Journal;
 use crate::record::{Lease, Revocation, Slot, StartTime};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
-    Batch, BatchResult, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext,
-    Holder, JOBS_SINCE, Jobs, Key, LOCKS_SINCE, Outcome, Reason, Refusal, Request, Revision, RevokeWhen,
-    Settings, Successor, Time, Token, Ttl, Value, planted,
+    BatchResult, Change, Claim, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext, Holder,
+    JOBS_SINCE, Jobs, Key, LOCKS_SINCE, Outcome, Reason, Refusal, Revision, RevokeWhen, Settings, Successor,
+    Time, Token, Ttl, Value, planted,
 };
 
 /// The number of commands for which records are prefetched together.
@@ -101,7 +102,7 @@ impl Table {
     }
 
     /// Applies a committed batch. `term` is the term of its log entry.
-    pub fn apply(&mut self, term: u64, batch: &Batch) -> BatchResult {
+    pub fn apply_batch(&mut self, term: u64, batch: &Batch) -> BatchResult {
         if batch.term != term && !planted!(BatchOfAnotherTerm) {
             return BatchResult {
                 outcomes: vec![Outcome::Refused(Refusal::Retry); batch.requests.len()],
@@ -136,7 +137,7 @@ impl Table {
     ///
     /// With a million leases, each lookup is a chain of cache misses. One short loop for each link
     /// lets many chains overlap.
-    pub fn warm<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
+    pub fn prefetch<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
         let mut commands = commands.peekable();
         while commands.peek().is_some() {
             let (slots, count) = self.warm_records(&mut commands);

@@ -2,6 +2,7 @@
 //! rejected or *canonical*: they decode to a valid value that encodes to exactly those bytes.
 
 use allocation_counter::measure;
+use lease::log::{Batch, Command, Request};
 use lease::*;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, any, prop_oneof};
 use proptest::sample::Index;
@@ -192,14 +193,9 @@ fn command() -> BoxedStrategy<Command> {
 
 fn batch() -> BoxedStrategy<Batch> {
     let request = (option::of(any::<u64>()), command())
-        .prop_map(|(at, command)| Request { not_after: at.map(Time::from_nanos), command });
+        .prop_map(|(at, command)| Request::new(at.map(Time::from_nanos), command));
     (any::<u64>(), any::<u64>(), any::<u32>(), proptest::collection::vec(request, 0..6))
-        .prop_map(|(term, stamp, sweep, requests)| Batch {
-            term,
-            stamp: Time::from_nanos(stamp),
-            sweep,
-            requests,
-        })
+        .prop_map(|(term, stamp, sweep, requests)| Batch::new(term, Time::from_nanos(stamp), sweep, requests))
         .boxed()
 }
 
@@ -323,8 +319,8 @@ fn impossible_count_does_not_allocate() {
 
 #[test]
 fn unknown_version_or_command_is_rejected_with_its_offset() {
-    let request = Request { not_after: None, command: Command::Release { token: Token::from_u64(1) } };
-    let good = encoded(&Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests: vec![request] });
+    let request = Request::new(None, Command::Release { token: Token::from_u64(1) });
+    let good = encoded(&Batch::new(1, Time::ZERO, 0, vec![request]));
     let refused = |at: usize, with: u8| {
         let mut bytes = good.clone();
         bytes[at] = with;
@@ -338,12 +334,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
 }
 
 fn encoded_alone(command: Command) -> Vec<u8> {
-    encoded(&Batch {
-        term: 1,
-        stamp: Time::ZERO,
-        sweep: 0,
-        requests: vec![Request { not_after: None, command }],
-    })
+    encoded(&Batch::new(1, Time::ZERO, 0, vec![Request::new(None, command)]))
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests credentials in the settings: version gating, validation, snapshots and recovery.
 
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 pub(crate) fn credential(role: Role, namespace: Option<&str>) -> Credential {
@@ -20,9 +21,9 @@ pub(crate) fn credential(role: Role, namespace: Option<&str>) -> Credential {
 
 pub(crate) fn set(table: &mut Table, changes: Vec<Change>) -> Outcome {
     let command = Command::Set { version: table.settings().version, changes };
-    let requests = vec![Request { not_after: None, command }];
-    let batch = Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests };
-    table.apply(1, &batch).outcomes.remove(0)
+    let requests = vec![Request::new(None, command)];
+    let batch = Batch::new(1, Time::ZERO, 0, requests);
+    table.apply_batch(1, &batch).outcomes.remove(0)
 }
 
 pub(crate) fn put(id: u64, credential: Credential) -> Change {

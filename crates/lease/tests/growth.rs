@@ -1,6 +1,7 @@
 //! Repeated operations must not grow the table. `Table::check` bounds the deadline index by the
 //! number of records.
 
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 fn key() -> Key {
@@ -24,8 +25,8 @@ fn claim_of(key: Key, seq: u64, ttl_s: u64) -> Command {
 
 fn apply(table: &mut Table, command: Command) -> Outcome {
     let stamp = Time::from_nanos(table.now().as_nanos() + 10_000_000);
-    let requests = vec![Request { not_after: None, command }];
-    table.apply(1, &Batch { term: 1, stamp, sweep: SWEEP_MAX, requests }).outcomes.remove(0)
+    let requests = vec![Request::new(None, command)];
+    table.apply_batch(1, &Batch::new(1, stamp, SWEEP_MAX, requests)).outcomes.remove(0)
 }
 
 /// Claims and releases the key with ever changing ttls, 20,000 times.
@@ -124,7 +125,7 @@ fn deadline_is_upcoming_for_its_last_two_seconds() {
         [(7_000_000_000, false), (2_000_000_001, false), (2_000_000_000, true), (0, true)]
     {
         let stamp = Time::from_nanos(grant.deadline.as_nanos() - nanos_left);
-        table.apply(1, &Batch { term: 1, stamp, sweep: SWEEP_MAX, requests: Vec::new() });
+        table.apply_batch(1, &Batch::new(1, stamp, SWEEP_MAX, Vec::new()));
         assert_eq!(table.upcoming_deadline(), is_upcoming.then_some(grant.deadline));
     }
 }
@@ -134,11 +135,11 @@ fn lease_with_64_bytes_of_text_takes_at_most_190_bytes() {
     const LEASES: i64 = 8_192;
     let claims = (0..LEASES).map(|n| {
         let name = Name::parse(&format!("{:062}", n * 377 % LEASES)).unwrap();
-        Request { not_after: None, command: claim_of(Key { name, ..key() }, 1, 60) }
+        Request::new(None, claim_of(Key { name, ..key() }, 1, 60))
     });
-    let batch = Batch { term: 1, stamp: Time::ZERO, sweep: SWEEP_MAX, requests: claims.collect() };
+    let batch = Batch::new(1, Time::ZERO, SWEEP_MAX, claims.collect());
     let mut table = Table::new(0);
-    let used = allocation_counter::measure(|| drop(table.apply(1, &batch)));
+    let used = allocation_counter::measure(|| drop(table.apply_batch(1, &batch)));
     assert_eq!(table.count(&Filter::default()), LEASES as u64);
     // An allocator adds about 16 bytes to each block.
     let each = (used.bytes_current + 16 * used.count_current) / LEASES;

@@ -1,6 +1,7 @@
 //! The limits of the reports of jobs. The reference model covers the other rules.
 
 use lease::AttemptOutcome::{Failed, Succeeded};
+use lease::log::Command;
 use lease::*;
 
 use crate::credentials::{credential, put, set};
@@ -56,7 +57,7 @@ fn full_namespace_refuses_only_new_jobs() {
     assert_eq!(["a0", "a1", "a-late", "b-other-namespace"].map(attempts), [Some(2), Some(1), None, Some(1)]);
     let report = Command::Report { token, report: job(&table, "a0").unwrap().recent()[0].report.clone() };
     let full = Refusal::Full { what: Resource::Jobs, limit: JOBS_MAX as u64 };
-    assert_eq!(table.refusal(table.now(), &report), Some(full));
+    assert_eq!(table.predict_refusal(table.now(), &report), Some(full));
     apply(&mut table, 0, vec![Command::ForgetJob { key: name("a1") }, report]);
     assert!(job(&table, "a-late").is_some());
     assert_eq!(thaw(&sections(&table)).unwrap().jobs(), table.jobs());

@@ -4,6 +4,7 @@
 
 pub(crate) mod twin;
 
+use lease::log::{Batch, Command, Request};
 use lease::*;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, prop_oneof};
 use proptest::sample::select;
@@ -36,7 +37,7 @@ impl ReferenceStateMachine for Rules {
     fn transitions(twin: &Twin) -> BoxedStrategy<Turn> {
         let batch = (select(vec![1, 1, 1, 1, 1, 1, 1, 1, 1, 2]), stamp(twin), 0..4u32, requests(twin));
         let batch = batch.prop_map(|(term, stamp, sweep, requests)| {
-            Turn::Batch(1, Batch { term, stamp, sweep: [0, 1, 2, SWEEP_MAX][sweep as usize], requests })
+            Turn::Batch(1, Batch::new(term, stamp, [0, 1, 2, SWEEP_MAX][sweep as usize], requests))
         });
         let how = select(vec![Recovery::Restore, Recovery::SoleSurvivor, Recovery::DiscardGrants]);
         let recover = (select(vec![0, 1, 7]), how).prop_map(|(epoch, how)| Turn::Recover(epoch, how));
@@ -69,7 +70,8 @@ fn requests(twin: &Twin) -> BoxedStrategy<Vec<Request>> {
         6 => Just(None),
         1 => select(vec![now, now + SECOND, now.saturating_sub(1)]).prop_map(|at| Some(Time::from_nanos(at))),
     ];
-    let request = (not_after, command(twin)).prop_map(|(not_after, command)| Request { not_after, command });
+    let request =
+        (not_after, command(twin)).prop_map(|(not_after, command)| Request::new(not_after, command));
     proptest::collection::vec(request, 0..4).boxed()
 }
 
@@ -253,15 +255,15 @@ fn step(table: &mut Table, term: u64, batch: &Batch, expected: &BatchResult) {
     let frozen = table.freeze();
     let before: Vec<_> = frozen.sections().collect();
     let asked = match &batch.requests[..] {
-        [Request { not_after: None, command }] if batch.sweep == 0 && batch.term == term => {
-            Some(table.refusal(batch.stamp, command))
+        [Request { not_after: None, command, .. }] if batch.sweep == 0 && batch.term == term => {
+            Some(table.predict_refusal(batch.stamp, command))
         }
         _ => None,
     };
     let ahead = table.sweep_ahead(table.now().max(batch.stamp), batch.sweep);
     let mut written = Vec::new();
     batch.encode(&mut written);
-    let applied = table.apply(term, &Batch::decode(&written).unwrap());
+    let applied = table.apply_batch(term, &Batch::decode(&written).unwrap());
     assert_eq!(&applied, expected);
     if batch.requests.is_empty() && batch.term == term {
         let ahead: Vec<Key> = ahead.into_iter().flatten().collect();

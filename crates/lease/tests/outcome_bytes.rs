@@ -1,6 +1,7 @@
 //! Tests the encoding of the requests and outcomes that members exchange.
 
 use lease::keys::KeyError;
+use lease::log::{Command, Request};
 use lease::*;
 use proptest::prelude::*;
 
@@ -107,7 +108,7 @@ fn nested_refusal_is_rejected() {
 #[test]
 fn request_round_trips() {
     let command = Command::Extend { token: token(1), ttl: Ttl::from_millis(2) };
-    let request = Request { not_after: Some(Time::from_nanos(3)), command };
+    let request = Request::new(Some(Time::from_nanos(3)), command);
     let mut bytes = Vec::new();
     request.encode(&mut bytes);
     assert_eq!(Request::decode(&bytes), Ok(request));

@@ -1,6 +1,7 @@
 //! Tests how a restore protects holders that may still believe in their grants. `model.rs` covers
 //! the rest of recovery.
 
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 const SECOND: u64 = 1_000_000_000;
@@ -26,8 +27,8 @@ fn claim_by(name: &str, holder: &str, seq: u64, ttl_s: u64) -> Command {
 }
 
 fn apply(table: &mut Table, stamp: Time, commands: Vec<Command>) -> BatchResult {
-    let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
-    let applied = table.apply(1, &Batch { term: 1, stamp, sweep: SWEEP_MAX, requests });
+    let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
+    let applied = table.apply_batch(1, &Batch::new(1, stamp, SWEEP_MAX, requests));
     assert_eq!(table.check(), Ok(()));
     applied
 }
@@ -73,7 +74,7 @@ fn restore_ends_grants_and_keeps_pins_and_settings() {
     let mut table = backup();
     let (settings, token) = (table.settings().clone(), table.newest_token().unwrap());
     table.recover(0, Recovery::Restore);
-    let lost = table.refusal(table.now(), &Command::Extend { token, ttl: Ttl::from_millis(2_000) });
+    let lost = table.predict_refusal(table.now(), &Command::Extend { token, ttl: Ttl::from_millis(2_000) });
     let Some(Refusal::Lost { end: Some(end) }) = lost else { panic!("{lost:?}") };
     assert_eq!((end.token, end.why), (token, EndReason::Restored));
     assert_eq!(table.settings(), &settings);

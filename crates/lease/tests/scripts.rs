@@ -19,7 +19,8 @@ use std::error::Error;
 use std::fmt::Write;
 
 use goldenscript::{Command as Line, Runner};
-use lease::{Batch, Filter, Outcome, Recovery, Request, SWEEP_MAX, Table, Time, Token};
+use lease::log::{Batch, Request};
+use lease::{Filter, Outcome, Recovery, SWEEP_MAX, Table, Time, Token};
 use parse::{Args, command, key, time};
 
 /// The term of the entries, unless a line says otherwise.
@@ -73,7 +74,7 @@ impl Script {
             "put" | "delete" => keys::txn(name, args)?,
             _ => command(name, args, &mut self.seq)?,
         };
-        let request = Request { not_after, command };
+        let request = Request::new(not_after, command);
         match &mut self.begun {
             Some(requests) => {
                 requests.push(request);
@@ -84,13 +85,13 @@ impl Script {
     }
 
     fn apply(&mut self, requests: Vec<Request>, args: &mut Args<'_>) -> Result<String, Box<dyn Error>> {
-        let batch = Batch {
-            term: args.number("term")?.unwrap_or(TERM),
-            stamp: args.key("at").map(time).transpose()?.unwrap_or(self.table.now()),
-            sweep: args.number("sweep")?.map_or(SWEEP_MAX, |limit| limit as u32),
+        let batch = Batch::new(
+            args.number("term")?.unwrap_or(TERM),
+            args.key("at").map(time).transpose()?.unwrap_or(self.table.now()),
+            args.number("sweep")?.map_or(SWEEP_MAX, |limit| limit as u32),
             requests,
-        };
-        let applied = self.table.apply(args.number("entry_term")?.unwrap_or(TERM), &batch);
+        );
+        let applied = self.table.apply_batch(args.number("entry_term")?.unwrap_or(TERM), &batch);
         self.table.check()?;
         restored(&self.table)?.check()?;
         Ok(show::applied(&applied))
@@ -101,7 +102,7 @@ impl Script {
         let now = args.key("at").map(time).transpose()?.unwrap_or(self.table.now());
         let name = args.positional()?.to_string();
         let command = command(&name, args, &mut self.seq)?;
-        let refusal = self.table.refusal(now, &command);
+        let refusal = self.table.predict_refusal(now, &command);
         Ok(refusal.map_or("it would take effect".into(), |refusal| show::outcome(&Outcome::Refused(refusal))))
     }
 

@@ -1,6 +1,7 @@
 //! Tests the encoding of snapshots. Valid bytes round-trip. Corrupt bytes are either rejected or
 //! *canonical*: they decode to a valid table that encodes to exactly those bytes.
 
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 use crate::jobs::attempt;
@@ -11,11 +12,8 @@ pub(crate) fn name(text: &str) -> Key {
 }
 
 pub(crate) fn apply(table: &mut Table, stamp_s: u64, commands: Vec<Command>) {
-    let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
-    table.apply(
-        1,
-        &Batch { term: 1, stamp: Time::from_nanos(stamp_s * 1_000_000_000), sweep: SWEEP_MAX, requests },
-    );
+    let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
+    table.apply_batch(1, &Batch::new(1, Time::from_nanos(stamp_s * 1_000_000_000), SWEEP_MAX, requests));
 }
 
 pub(crate) fn claimed(text: &str, ttl_s: u64) -> Command {

@@ -1,7 +1,7 @@
 //! The encoding of an entry's payload and of a membership.
 //!
 //! ```text
-//! payload      kind u8: 0 blank │ 1 batch, then lease::Batch's bytes │ 2 membership, then as below
+//! payload      kind u8: 0 blank │ 1 batch, then lease::log::Batch's bytes │ 2 membership, then as below
 //! membership   configs u16, each: members u16, each: id u64, ascending
 //!              nodes u16, each: id u64, ascending, length u16 (its highest bit: draining), address in UTF-8
 //! ```
@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lease::{Batch, DecodeError, Namespace};
+use lease::log::Batch;
+use lease::{DecodeError, Namespace};
 use openraft::{EntryPayload, Membership};
 
 use crate::raft_types::{Data, Payload, Peer};
@@ -274,9 +275,9 @@ mod tests {
     proptest! {
         #[test]
         fn mutated_payload_round_trips_or_is_rejected(edits in edits(), with in any::<bool>()) {
-            let command = lease::Command::Release { token: lease::Token::from_u64(9) };
-            let requests = vec![lease::Request { not_after: None, command }; 3];
-            let batch = Batch { term: 6, stamp: lease::Time::ZERO, sweep: 1, requests };
+            let command = lease::log::Command::Release { token: lease::Token::from_u64(9) };
+            let requests = vec![lease::log::Request::new(None, command); 3];
+            let batch = Batch::new(6, lease::Time::ZERO, 1, requests);
             let payload = if with { EntryPayload::Membership(membership()) } else { EntryPayload::Normal(Data(Arc::new(batch))) };
             within_bounds(&edited(encoded(payload), &edits), parsers::payload);
         }

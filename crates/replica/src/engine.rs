@@ -13,7 +13,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Batch, Outcome, Ttl};
+use lease::log::Batch;
+use lease::{Outcome, Ttl};
 
 pub use crate::batching::batch_delay::DelayRule;
 use crate::log::DiskFull;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use lease::{Command, CredentialId, Revision, Ttl};
+use lease::log::Command;
+use lease::{CredentialId, Revision, Ttl};
 
 use crate::batching::batch::PendingCommand;
 use crate::batching::frame_answers::AnswerSlots;

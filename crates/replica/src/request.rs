@@ -1,6 +1,7 @@
 //! The requests that a [`Handle`](crate::Handle) accepts.
 
-use lease::{Command, CredentialId, Holder, Instance, Key, Table, Ttl};
+use lease::log::Command;
+use lease::{CredentialId, Holder, Instance, Key, Table, Ttl};
 
 use crate::patience::Patience;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
@@ -28,10 +29,10 @@ pub struct Proposal {
 impl Proposal {
     /// A proposal without a credential or an expected grant. The successor of a transfer must be
     /// waiting.
-    pub fn new(command: Command, deadline: Ttl, reply: ReplyFn<Answer>) -> Proposal {
+    pub fn new(command: impl Into<Command>, deadline: Ttl, reply: ReplyFn<Answer>) -> Proposal {
         let transfer_policy = TransferPolicy::Wait;
         Proposal {
-            command,
+            command: command.into(),
             expected_grant: None,
             transfer_policy,
             credential: None,

@@ -19,7 +19,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
-use lease::{Batch, BatchResult, Command, QUEUE_MAX, Table};
+use lease::log::{Batch, Command};
+use lease::{BatchResult, QUEUE_MAX, Table};
 
 use crate::clock::Clock;
 use crate::commit_demand::CommitDemand;
@@ -151,7 +152,7 @@ impl Shared {
             self.commit_demand.raise(id.index);
             return (BatchResult::default(), state.reading());
         };
-        let applied = state.table.apply(id.term, batch);
+        let applied = state.table.apply_batch(id.term, batch);
         let reading = state.reading();
         self.metrics.on_applied(&applied.events, &state.table, state.led == Some(id.term));
         let notifications = state.on_applied(id.term, &applied, reading, self.clock.now());

@@ -5,7 +5,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use lease::{Batch, BatchResult, Claim, Key, Table};
+use lease::log::Batch;
+use lease::{BatchResult, Claim, Key, Table};
 
 use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use lease::keys::{Branch, Decided, KeyRange, Operation, PutLease, Response, Txn};
-use lease::{Command, KEYS_SINCE, Namespace, Outcome, Refusal, Ttl};
+use lease::log::Command;
+use lease::{KEYS_SINCE, Namespace, Outcome, Refusal, Ttl};
 use replica::{Answer, Handle, Parts};
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};

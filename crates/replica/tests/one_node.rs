@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::*;
-use lease::{Command, Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
+use lease::log::Command;
+use lease::{Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
 use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, TokenMismatch, Unavailable, WaitOutcome};
 use tokio::sync::oneshot;
 

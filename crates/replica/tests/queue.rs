@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::common::*;
-use lease::{Command, EventKind, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl};
+use lease::log::Command;
+use lease::{EventKind, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl};
 use replica::{Answer, Handle, Proposal, TransferPolicy, WatchError, WatchTarget};
 use tokio::sync::{Notify, oneshot};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::common::*;
-use lease::{Command, EndReason, Outcome, Recovery, Refusal, Token, Ttl};
+use lease::log::Command;
+use lease::{EndReason, Outcome, Recovery, Refusal, Token, Ttl};
 use replica::log::{Disk, MemoryDisk};
 use replica::{Answer, Backup, BackupError, Handle, MemberStorage, Options, RestoreSummary};
 

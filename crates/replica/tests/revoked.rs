@@ -2,7 +2,8 @@
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{ask, claim, extend, token};
-use lease::{Change, Command, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
+use lease::log::Command;
+use lease::{Change, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
 use replica::{Answer, Handle, MemberChange, MemberChangeError, Proposal};
 use tokio::sync::oneshot;
 

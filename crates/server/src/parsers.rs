@@ -14,7 +14,7 @@ pub(crate) mod edits;
 use std::fmt::Display;
 use std::path::Path;
 
-use api::wire::ClientFrame;
+use api::calls::ClientFrame;
 
 use crate::config::Config;
 use crate::data::{parse_identity, text_of_identity};

@@ -402,7 +402,20 @@ fn app_admin_claims_for_its_units_and_manages_its_leases() {
 }
 
 mod slow {
+    use api::calls::{Call, Reply};
+
     use super::*;
+
+    /// Fails if the call has no handler, or if its row in the table names another reply.
+    fn assert_is_handled(call: &Value, reply: &Value) {
+        let reply: Reply = serde_json::from_str(&reply.to_string()).unwrap();
+        if let Some(problem) = reply.problem() {
+            assert!(!problem.message.contains("no handler"), "{call}: {problem}");
+        } else {
+            let call: Call = serde_json::from_str(&call.to_string()).unwrap();
+            assert!(call.is_answered_by(&reply), "{call:?}: {reply:?}");
+        }
+    }
 
     #[test]
     fn permissions_match_the_table_on_every_protocol() {
@@ -461,6 +474,7 @@ mod slow {
                     }
                     let is_denied = code_of(&frame["reply"]) == Some("forbidden");
                     assert_eq!(is_denied, !should, "{role}, scoped {scoped}: {call}: {frame}");
+                    assert_is_handled(call, &frame["reply"]);
                     // Bulk steps take a separate code path.
                     if STEPS.iter().any(|step| call[step].is_object()) {
                         let reply = support::ask(&mut session, id + BULK, "bulk", json!([call]));

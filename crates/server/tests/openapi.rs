@@ -20,68 +20,11 @@ fn the_kept_document_is_the_served_one() {
     );
 }
 
+/// `identity.rs` compares the described paths with the routes.
 #[test]
-fn every_route_is_described_and_every_reference_resolves() {
+fn every_call_is_described_and_every_reference_resolves() {
     let document: Value = serde_json::from_str(&server::openapi_json()).unwrap();
     assert!(document["openapi"].as_str().unwrap().starts_with("3."));
-    let described: Vec<String> = document["paths"]
-        .as_object()
-        .unwrap()
-        .iter()
-        .flat_map(|(path, methods)| {
-            methods.as_object().unwrap().keys().map(move |method| format!("{method} {path}"))
-        })
-        .collect();
-    let expected = [
-        "get /depengine",
-        "get /healthz",
-        "get /leases",
-        "post /leases/revoke",
-        "get /metrics",
-        "get /readyz",
-        "post /v1/acquire",
-        "get /v1/backup",
-        "get /v1/check",
-        "post /v1/claim",
-        "get /v1/count",
-        "get /v1/diagnostics",
-        "post /v1/extend",
-        "get /v1/hello",
-        "get /v1/history",
-        "get /v1/invitations",
-        "post /v1/invitations",
-        "get /v1/jobs",
-        "post /v1/jobs/forget",
-        "post /v1/join",
-        "get /v1/leases",
-        "get /v1/leases/{namespace}/{name}",
-        "get /v1/members",
-        "post /v1/members",
-        "get /v1/namespaces",
-        "post /v1/namespaces",
-        "get /v1/openapi.json",
-        "post /v1/pin",
-        "get /v1/queue",
-        "get /v1/queues",
-        "post /v1/release",
-        "post /v1/report",
-        "post /v1/revoke",
-        "get /v1/schedule",
-        "get /v1/search",
-        "get /v1/session",
-        "get /v1/status",
-        "get /v1/status/recent",
-        "get /v1/tokens",
-        "post /v1/tokens",
-        "post /v1/transfer",
-        "post /v1/unpin",
-        "post /v1/upgrade",
-        "get /v1/usage",
-        "get /v1/wait",
-        "get /v1/watch",
-        "get /v1/whoami",
-    ];
-    assert_eq!(described, expected);
     let mut references = Vec::new();
     collect(&document, &mut references);
     assert!(references.len() > 30, "{references:?}");

@@ -3,8 +3,8 @@
 use std::io::{Read, Write};
 use std::time::{Duration, Instant};
 
-use api::binary;
-use api::wire::{ClientFrame, Reply};
+use api::calls::binary;
+use api::calls::{ClientFrame, Reply};
 use lease::SESSION_READS_MAX;
 use serde_json::{Value, json};
 use support::{Node, PATIENCE, Session, token, until};
@@ -57,7 +57,7 @@ fn binary_calls_get_binary_grants_and_json_errors() {
     assert_eq!(response.headers()["Tenure-Binary"], "1");
     let mut session = Session(socket);
     let send = |session: &mut Session, json: String, cut: usize| {
-        let (ClientFrame { id, call }, mut bytes) = (serde_json::from_str(&json).unwrap(), Vec::new());
+        let (ClientFrame { id, call, .. }, mut bytes) = (serde_json::from_str(&json).unwrap(), Vec::new());
         assert!(binary::encode_call(id, &call, &mut bytes));
         bytes.truncate(bytes.len() - cut);
         session.0.send(Message::binary(bytes)).unwrap();

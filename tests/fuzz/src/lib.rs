@@ -4,12 +4,13 @@
 //! Each function returns whether its input was accepted, and panics if accepted input violates a
 //! property.
 
-use api::binary;
+use api::calls::ServerFrame;
+use api::calls::binary;
 use api::websocket::{Decoder, Message, Role};
-use api::wire::ServerFrame;
 use input::duration::GoDuration;
 use juju::snapshot::Snapshot;
-use lease::{Batch, Outcome, Table};
+use lease::log::Batch;
+use lease::{Outcome, Table};
 
 /// Checks the batch decoder.
 pub fn batch(bytes: &[u8]) -> bool {

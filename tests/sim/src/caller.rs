@@ -1,6 +1,6 @@
 //! Generates random client calls for both simulations.
 
-use api::wire::Call;
+use api::calls::Call;
 
 use crate::rng::{MILLI, Rng};
 

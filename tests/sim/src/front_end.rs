@@ -3,10 +3,12 @@
 
 mod replies;
 
-use api::wire::{Call, Code, Reply};
+use api::calls::{Call, Reply};
+use api::wire::Code;
+use lease::log::Command;
 use lease::{
-    AttemptEnd, AttemptOutcome, ClaimAll, Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace,
-    Seq, Successor, TTL_DEFAULT, Token, Ttl, Value,
+    AttemptEnd, AttemptOutcome, ClaimAll, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Seq,
+    Successor, TTL_DEFAULT, Token, Ttl, Value,
 };
 use replica::{
     Absence, AcquireOptions, Answer, GrantIdentity, Handle, Patience, PoolRequest, Reading, TransferPolicy,

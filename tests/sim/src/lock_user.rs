@@ -8,8 +8,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use api::wire::{self, Call};
-use tenure_client::machine::{Input, Instance, OpId, Request, Response};
+use api::calls::Call;
+use api::wire;
+use tenure_client::machine::steps::{Input, Request, Response};
+use tenure_client::machine::{Instance, OpId};
 use tenure_client::{Error, Instant, Period};
 
 use crate::caller::{Caller, QueueUse};

@@ -2,9 +2,10 @@
 //! arrives.
 
 use lease::keys::{Branch, KeyRange, Operation, PutLease, Txn};
+use lease::log::Command;
 use lease::{
-    Change, Claim, Command, END_COOLDOWN_SINCE, Entity, Instance, Key, LOCKS_SINCE, Name, Namespace,
-    RECLAIM_SINCE, Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused, Value,
+    Change, Claim, END_COOLDOWN_SINCE, Entity, Instance, Key, LOCKS_SINCE, Name, Namespace, RECLAIM_SINCE,
+    Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused, Value,
 };
 use replica::GrantIdentity;
 

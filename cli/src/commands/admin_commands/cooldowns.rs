@@ -3,7 +3,8 @@
 //! Each revoke names the released token, so it cannot end a later grant or cooldown. Only one page
 //! is in memory or in flight, and an interrupted command can be repeated.
 
-use api::wire::{self, Call, Code, Lease, List};
+use api::calls::Call;
+use api::wire::{self, Code, Lease, List};
 use futures_util::future::try_join_all;
 use serde_json::json;
 use tenure_client::{Error, Session};
@@ -68,7 +69,7 @@ fn revoke_of(lease: &Lease, args: &Revoke) -> Option<wire::Revoke> {
 }
 
 async fn end(session: &Session, revoke: wire::Revoke, args: &Revoke) -> Result<(), Failure> {
-    match session.call(Call::Revoke(revoke), args.cluster.patience).await {
+    match session.execute(Call::Revoke(revoke), args.cluster.patience).await {
         Ok(_) => Ok(()),
         // The cooldown has ended since it was listed.
         Err(Error::Refused(problem)) if matches!(problem.code, Code::Lost | Code::StaleToken) => Ok(()),

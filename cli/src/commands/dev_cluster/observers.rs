@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, ChangeMembers, MemberChange, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{ChangeMembers, MemberChange};
 use tenure_client::{Endpoint, Options, Session};
 
 use super::member::Member;
@@ -31,7 +32,7 @@ pub(super) fn add(plan: &Plan) -> Result<(), Failure> {
             let change = MemberChange::Add { id, address: peers.to_string() };
             let deadline_ms = Some(ADDED_WITHIN.as_millis() as u64);
             let call = Call::Members(ChangeMembers { change: Some(change), deadline_ms, stale: false });
-            match session.call(call, ADDED_WITHIN).await.map_err(Failure::from) {
+            match session.execute(call, ADDED_WITHIN).await.map_err(Failure::from) {
                 Ok(Reply::Members(_)) => {}
                 Ok(_) => return Err(unexpected_reply()),
                 Err(failure) if failure.exit == Exit::Refused => {

@@ -10,7 +10,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use api::JUJU_INSTANCE;
-use api::wire::{Call, Claim, Count, Pin, Reply, Step};
+use api::calls::{Call, Reply};
+use api::wire::{Claim, Count, Pin, Step};
 use juju::snapshot::{Import, LeaseImport, SNAPSHOT_BYTES_MAX, Snapshot};
 use serde::Serialize;
 use tenure_client::Session;
@@ -83,18 +84,18 @@ async fn execute(session: &Session, admin: &AdminArgs, import: &Import) -> Resul
     let patience = admin.cluster.patience;
     for wanted in &import.wanted {
         for entity in &wanted.pins {
-            let pinned = session.call(Call::Pin(pin(wanted, entity)), patience).await;
+            let pinned = session.execute(Call::Pin(pin(wanted, entity)), patience).await;
             done.pins += usize::from(settle(wanted, pinned.map_err(Failure::from), &mut done.refused)?);
         }
     }
-    let revision = match session.call(Call::Count(Count::default()), patience).await? {
+    let revision = match session.execute(Call::Count(Count::default()), patience).await? {
         Reply::Counted(counted) => counted.revision,
         _ => return Err(unexpected_reply()),
     };
     let held: Vec<&LeaseImport> = import.wanted.iter().filter(|wanted| wanted.held.is_some()).collect();
     for frame in held.chunks(FRAME) {
         let steps = frame.iter().filter_map(|wanted| claim(wanted, revision + 1)).map(Step::Claim).collect();
-        let Reply::Bulk(replies) = session.call(Call::Bulk(steps), patience).await? else {
+        let Reply::Bulk(replies) = session.execute(Call::Bulk(steps), patience).await? else {
             return Err(unexpected_reply());
         };
         if replies.len() != frame.len() {

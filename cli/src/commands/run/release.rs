@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, Code, Release};
+use api::calls::Call;
+use api::wire::{Code, Release};
 use tenure_client::{Error, Grant, Guard, Job, JobEnd, JobReceipt, LossReason, Session};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -144,7 +145,7 @@ async fn release(session: &Session, grant: &Grant, timeout: Duration) -> Result<
         cooldown_ms: None,
         deadline_ms: None,
     };
-    session.call(Call::Release(release), timeout).await?;
+    session.execute(Call::Release(release), timeout).await?;
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! `tenure run --once-each` and `--once-for`.
 
-use api::wire::{Call, ListJobs, Reply};
+use api::calls::{Call, Reply};
+use api::wire::ListJobs;
 use nix::sys::signal::Signal;
 use support::{PATIENCE, Server, until};
 use tenure_client::{Acquire, OnceOptions, Options, Session};
@@ -96,7 +97,7 @@ async fn runs_are_reported() {
     let once = |key, holder| session.once_for(Acquire::new("job", holder), key, OnceOptions::default());
     drop(once("v2", "dropped").await);
     let _running = once("v3", "d").await;
-    let Ok(Reply::Jobs(page)) = session.call(Call::Jobs(ListJobs::default()), PATIENCE).await else {
+    let Ok(Reply::Jobs(page)) = session.execute(Call::Jobs(ListJobs::default()), PATIENCE).await else {
         panic!()
     };
     let attempts = page.jobs[0].attempts.iter().rev();

@@ -3,7 +3,7 @@
 use futures_util::FutureExt as _;
 
 use super::*;
-use crate::machine::Response;
+use crate::machine::steps::Response;
 use crate::mailbox::Mailbox;
 use crate::validity::Validity;
 use crate::{Clock, Step};

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::calls::Call;
 use api::wire::{self, Code, Problem};
 
 use crate::clock::millis;
@@ -20,7 +21,7 @@ pub(crate) async fn with_cooldown(guard: &Guard, cooldown: Duration) -> Result<(
     let release =
         wire::Release { cooldown_ms: Some(millis(cooldown)), ..grant.release_call(session.shared.instance) };
     let within = Some(cooldown.max(session.deadline));
-    let Err(error) = session.reply(CallMode::Waiting, wire::Call::Release(release), within).await else {
+    let Err(error) = session.reply(CallMode::Waiting, Call::Release(release), within).await else {
         return Ok(());
     };
     // The session's cleanup repeats the release with its cooldown, and may have arrived first.

@@ -3,15 +3,16 @@
 //! A report is for display only. It takes at most one request timeout, and its failure never
 //! changes the result of a call.
 
+use api::calls::Call;
 use api::rules::Quoted;
-use api::wire::{self, Call, Code, JOBS_CLUSTER_VERSION, SCHEDULES_CLUSTER_VERSION};
+use api::wire::{self, Code, JOBS_CLUSTER_VERSION, SCHEDULES_CLUSTER_VERSION};
 use chrono::Utc;
 use tokio::sync::oneshot;
 
 use super::cancellation::Cancellation;
 use super::end::JobEnd;
 use crate::clock::millis;
-use crate::machine::Request;
+use crate::machine::steps::Request;
 use crate::mailbox::{CallMode, Command};
 use crate::{Error, Grant, Guard, Instant, Session, warning};
 
@@ -93,7 +94,7 @@ impl Reporter {
 
     async fn send(&self, report: wire::Report) {
         let what = if report.outcome.is_some() { "end" } else { "start" };
-        match self.session.call(Call::Report(report), self.session.deadline).await {
+        match self.session.execute(Call::Report(report), self.session.deadline).await {
             Ok(_) => {}
             // The cluster is older than reports.
             Err(Error::Refused(it))

@@ -20,12 +20,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem};
+use api::calls::{Call, ClientFrame};
+use api::wire::{self, Code, Problem};
 
 use super::deadlines::not_after_cancel;
 use super::op::{Attempt, Op, Purpose, Stage, is_cancellable};
 use super::part::Part;
-use super::{Effect, Machine, OpId, Request, Response};
+use super::steps::{Effect, Request, Response};
+use super::{Machine, OpId};
 use crate::{Error, Instant, Unavailable, belief};
 
 /// The bounds of the cluster's confirmation timeout.
@@ -145,7 +147,7 @@ impl Machine {
             self.expect_late_response(op, frame, link, cancel);
             if let Some(id) = cancel {
                 let call = Call::Cancel(wire::Cancel { id: frame });
-                self.out.push(Effect::Send { link, frame: wire::ClientFrame { id, call } });
+                self.out.push(Effect::Send { link, frame: ClientFrame::new(id, call) });
             }
         }
     }

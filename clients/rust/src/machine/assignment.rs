@@ -8,12 +8,14 @@
 //! 2. the session's instance, once the program has read it;
 //! 3. the instance that was drawn for this request.
 
-use api::wire::{self, Call, Step};
+use api::calls::Call;
+use api::wire::{self, Step};
 
 use super::lease_name::LeaseName;
 use super::lease_state::LeaseState;
 use super::part::{Part, parts};
-use super::{Instance, Machine, Request};
+use super::steps::Request;
+use super::{Instance, Machine};
 
 /// Whether a request can win a grant, and so needs [`Machine::supply_instance`].
 pub(crate) fn takes_lease(request: &Request) -> bool {

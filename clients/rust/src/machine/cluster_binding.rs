@@ -10,7 +10,8 @@
 //! Two clusters would grant the same lease to different holders. A bound session therefore sends
 //! only a hello on a new connection until the member has identified its cluster.
 
-use api::wire::{Reply, Welcome};
+use api::calls::Reply;
+use api::wire::Welcome;
 
 use super::{LinkId, Machine};
 use crate::Instant;

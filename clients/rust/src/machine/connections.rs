@@ -24,13 +24,15 @@ mod silence;
 
 use std::time::Duration;
 
+use api::calls::{Call, ClientFrame};
 use api::wire;
 
 use self::draining::Draining;
 use self::liveness::IDLE_TIMEOUT;
 use self::silence::Probe;
 use super::op::Stage;
-use super::{Effect, LinkId, Machine, OpId, Request, Timer};
+use super::steps::{Effect, Request};
+use super::{LinkId, Machine, OpId, Timer};
 use crate::{EndpointError, Instant, backoff};
 
 /// How many times the delay before returning home can double.
@@ -405,9 +407,9 @@ impl Machine {
     /// Sends the hello and returns its frame id.
     pub(super) fn greet(&mut self, link: LinkId) -> Option<u64> {
         let agent = self.config.agent.clone()?;
-        let call = wire::Call::Hello(wire::Hello { version: api::VERSION, agent, needs: None });
+        let call = Call::Hello(wire::Hello { version: api::VERSION, agent, needs: None });
         let id = self.next_frame();
-        self.out.push(Effect::Send { link, frame: wire::ClientFrame { id, call } });
+        self.out.push(Effect::Send { link, frame: ClientFrame::new(id, call) });
         Some(id)
     }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use api::calls::Call;
 use api::rules::CLAMP;
-use api::wire::{self, Call};
+use api::wire;
 
 use crate::Instant;
 use crate::clock::millis;
@@ -51,43 +52,17 @@ pub(super) fn with_deadline(
     let deadline_ms = Some(millis(deadline));
     let mut call = call.clone();
     match &mut call {
-        Call::Claim(claim) => claim.deadline_ms = deadline_ms,
-        Call::ClaimAll(claim) => claim.deadline_ms = deadline_ms,
-        Call::Upgrade(upgrade) => upgrade.deadline_ms = deadline_ms,
-        Call::Extend(extend) => extend.deadline_ms = deadline_ms,
-        Call::Release(release) => release.deadline_ms = deadline_ms,
         Call::Bulk(steps) => steps.iter_mut().for_each(|step| match step {
             wire::Step::Claim(claim) => claim.deadline_ms = deadline_ms,
             wire::Step::Extend(extend) => extend.deadline_ms = deadline_ms,
             wire::Step::Release(release) => release.deadline_ms = deadline_ms,
         }),
-        Call::Transfer(transfer) => transfer.deadline_ms = deadline_ms,
-        Call::Revoke(revoke) => revoke.deadline_ms = deadline_ms,
-        Call::Pin(pin) => pin.deadline_ms = deadline_ms,
-        Call::Unpin(unpin) => unpin.deadline_ms = deadline_ms,
-        Call::Report(report) => report.deadline_ms = deadline_ms,
-        Call::ForgetJob(forget) => forget.deadline_ms = deadline_ms,
-        Call::Members(members) => members.deadline_ms = deadline_ms,
-        Call::Tokens(tokens) => tokens.deadline_ms = deadline_ms,
-        Call::Namespaces(namespaces) => namespaces.deadline_ms = deadline_ms,
         call if tries_pool_once(call) => {}
         Call::Wait(wire::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. }) => {
             let spent = millis(began.until(now));
             *timeout_ms = timeout_ms.map(|timeout_ms| timeout_ms.saturating_sub(spent).max(1));
         }
-        Call::Hello(_)
-        | Call::Get(_)
-        | Call::List(_)
-        | Call::Count(_)
-        | Call::History(_)
-        | Call::Queue(_)
-        | Call::Queues(_)
-        | Call::Search(_)
-        | Call::Jobs(_)
-        | Call::Schedule(_)
-        | Call::Check(_)
-        | Call::Watch(_)
-        | Call::Cancel(_) => {}
+        call => call.set_deadline_ms(deadline_ms),
     }
     (call, deadline)
 }

@@ -12,13 +12,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{self, Call};
+use api::calls::{Call, ClientFrame};
+use api::wire;
 use smallvec::SmallVec;
 
 use super::deadlines::{not_after, with_deadline};
 use super::lease_name::Names;
 use super::op::{ATTEMPT_TIMEOUT_MAX, Attempt, Op, Purpose, Stage, in_doubt, is_cancellable};
-use super::{Effect, LinkId, Machine, OpId, Request, Response, Timer};
+use super::steps::{Effect, Request, Response};
+use super::{LinkId, Machine, OpId, Timer};
 use crate::small_map::SmallMap;
 use crate::{Error, Instant, Unavailable};
 
@@ -236,7 +238,7 @@ impl Machine {
             self.expect_answer(now);
         }
         self.frames.insert(frame, (id, link));
-        self.out.push(Effect::Send { link, frame: wire::ClientFrame { id: frame, call } });
+        self.out.push(Effect::Send { link, frame: ClientFrame::new(frame, call) });
     }
 
     fn give_up(&mut self, now: Instant, id: OpId, link: LinkId) {

@@ -1,9 +1,11 @@
 //! Explains why automatic extends fail, so that the loss of a lease can name its cause.
 
-use api::wire::{Call, Code, Problem, Reply, ServerFrame};
+use api::calls::{Call, Reply, ServerFrame};
+use api::wire::{Code, Problem};
 
+use super::Machine;
 use super::op::{Op, Purpose};
-use super::{Input, Machine};
+use super::steps::Input;
 use crate::EndpointError;
 
 impl Machine {

@@ -16,12 +16,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code};
 
 use super::lease_name::LeaseName;
 use super::leases::validate_names;
 use super::op::Purpose;
-use super::{Effect, Instance, Machine, OpId, Request, Response, Timer, spelling};
+use super::steps::{Effect, Request, Response};
+use super::{Instance, Machine, OpId, Timer, spelling};
 use crate::clock::millis;
 use crate::{Error, Instant};
 
@@ -97,7 +99,7 @@ impl HoldAll {
     /// Whether the request continues in the queues after its claim has failed.
     fn waits_after_claim(&self, now: Instant, result: &Result<Response, Error>) -> bool {
         let can_help = match result {
-            Ok(Response::Reply(wire::Reply::Blocked(wire::Blocked { problem, .. })))
+            Ok(Response::Reply(Reply::Blocked(wire::Blocked { problem, .. })))
             | Err(Error::Refused(problem)) => {
                 let is_busy =
                     matches!(problem.code, Code::Held | Code::Queued | Code::Cooldown | Code::Ending);

@@ -9,13 +9,15 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Kind, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code, Kind, Problem};
 
 use super::lease_name::LeaseName;
 use super::lease_state::Cleanup;
 use super::op::{Op, Purpose};
 use super::part::parts;
-use super::{Effect, End, Instance, Machine, OpId, Request, Response};
+use super::steps::{Effect, Request, Response};
+use super::{End, Instance, Machine, OpId};
 use crate::belief::Belief;
 use crate::clock::millis;
 use crate::{Error, Instant};

@@ -19,7 +19,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{self, Call, Kind, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Kind};
 
 use super::assignment::takes_lease;
 use super::deadlines::not_after_cancel;
@@ -27,7 +28,8 @@ use super::lease_name::{LeaseName, Names};
 use super::leases::named_parts;
 use super::op::Op;
 use super::part::{Part, parts};
-use super::{End, LinkId, Machine, Request};
+use super::steps::Request;
+use super::{End, LinkId, Machine};
 use crate::Instant;
 use crate::belief::Belief;
 

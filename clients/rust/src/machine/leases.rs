@@ -23,14 +23,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem};
+use api::calls::Call;
+use api::wire::{self, Code, Problem};
 use smallvec::SmallVec;
 
 use super::lease_name::{LeaseName, Names};
 use super::lease_state::LeaseState;
 use super::op::{Attempt, Purpose};
 use super::part::{Part, parts};
-use super::{Effect, End, Machine, OpId, Timer, spelling};
+use super::steps::Effect;
+use super::{End, Machine, OpId, Timer, spelling};
 use crate::Instant;
 use crate::belief::Belief;
 

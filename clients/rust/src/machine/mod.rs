@@ -1,7 +1,7 @@
 //! The session's logic as a pure state machine. Most programs need only [`crate::Session`].
 //!
 //! ```text
-//!     calls, responses, lost connections, time ──▶ step(now, input) ──▶ effects
+//!     calls, responses, lost connections, time ──▶ handle(now, input) ──▶ effects
 //! ```
 //!
 //! It does no I/O, reads no clock, and draws its randomness from a seed. The session's task drives
@@ -23,7 +23,8 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `input` | inputs and effects |
+//! | [`steps`] | inputs and effects |
+//! | `compat` | those of version 0.1.3, at the root of this module |
 //! | `op`, `dispatch` | the state of a call; sending, retries and timeouts |
 //! | `acquire`, `watch` | what these two calls need in addition |
 //! | `hold_all` | waiting for several leases, in name order |
@@ -41,12 +42,12 @@
 mod acquire;
 mod assignment;
 mod cluster_binding;
+mod compat;
 mod connections;
 mod deadlines;
 mod dispatch;
 mod extend_failures;
 mod hold_all;
-mod input;
 mod instance;
 mod keep_alive;
 mod late;
@@ -59,6 +60,7 @@ mod reply_classifier;
 mod response_times;
 mod responses;
 mod spelling;
+pub mod steps;
 mod timers;
 mod version;
 mod watch;
@@ -70,9 +72,9 @@ use api::wire::Problem;
 pub(crate) use assignment::takes_lease;
 use cluster_binding::Clusters;
 pub use cluster_binding::ForeignEndpoint;
+pub use compat::{Effect, Input, Request, Response};
 use connections::Connections;
 use hold_all::HoldAll;
-pub use input::*;
 pub use instance::Instance;
 use instance::Instances;
 use late::LateAttempt;
@@ -80,6 +82,7 @@ use lease_name::LeaseName;
 use lease_state::LeaseState;
 use op::Op;
 pub use spelling::normalized;
+pub use steps::{Config, End, LinkId, OpId};
 use timers::{Timer, Timers};
 
 use crate::backoff::Rng;
@@ -102,7 +105,7 @@ pub struct Machine {
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
     /// The leases of locally expired grants, by token, until `forget_lapsed`.
     lapsed: BTreeMap<u64, LeaseName>,
-    /// The pending [`Request::HoldAll`] requests. Between steps, each has one call in `ops`.
+    /// The pending [`steps::Request::HoldAll`] requests. Between steps, each has one call in `ops`.
     hold_alls: BTreeMap<OpId, Box<HoldAll>>,
     instances: Instances,
     connections: Connections,
@@ -116,14 +119,14 @@ pub struct Machine {
     /// The latest sequence number of a claim or acquire.
     seq_last: u64,
     /// The caller's list of effects during a step. Empty between steps.
-    out: Vec<Effect>,
+    out: Vec<steps::Effect>,
 }
 
 // The machine's own calls are numbered from this value. Callers' calls are numbered from 1.
 const OWN_OPS_START: u64 = 1 << 63;
 
 impl Machine {
-    /// Creates a disconnected session. The first call or [`Request::Ready`] makes it connect.
+    /// Creates a disconnected session. The first call or [`steps::Request::Ready`] makes it connect.
     pub fn new(config: Config) -> Machine {
         assert!(!config.endpoints.is_empty(), "a session needs an endpoint");
         Machine {
@@ -148,7 +151,8 @@ impl Machine {
     }
 
     /// Handles one input, and appends the resulting effects in order. `now` must never decrease.
-    pub fn step(&mut self, now: Instant, input: Input, effects: &mut Vec<Effect>) {
+    pub fn handle(&mut self, now: Instant, input: steps::Input, effects: &mut Vec<steps::Effect>) {
+        use steps::Input;
         std::mem::swap(&mut self.out, effects);
         let wake_before = self.timers.first();
         self.connections.forget_closed();
@@ -171,7 +175,7 @@ impl Machine {
         self.run_due(now);
         std::mem::swap(&mut self.out, effects);
         match self.timers.first() {
-            Some(at) if Some(at) != wake_before => effects.push(Effect::Wake(at)),
+            Some(at) if Some(at) != wake_before => effects.push(steps::Effect::Wake(at)),
             _ => {}
         }
     }
@@ -213,7 +217,13 @@ impl Machine {
 
     /// Ends a caller's request with `problem`, because waiting cannot help. The outcome is unknown
     /// if an earlier attempt may have taken effect.
-    pub(crate) fn fail(&mut self, now: Instant, id: OpId, problem: Problem, effects: &mut Vec<Effect>) {
+    pub(crate) fn fail(
+        &mut self,
+        now: Instant,
+        id: OpId,
+        problem: Problem,
+        effects: &mut Vec<steps::Effect>,
+    ) {
         std::mem::swap(&mut self.out, effects);
         let call = self.hold_alls.get(&id).map_or(Some(id), |request| request.call);
         let error = match call.and_then(|call| op::in_doubt(self.ops.get(&call)?)) {

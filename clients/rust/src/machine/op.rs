@@ -3,14 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::calls::Call;
 use api::rules::{Ttl, patience_for};
-use api::wire::{self, Call};
+use api::wire;
 use smallvec::SmallVec;
 
 use super::deadlines::{ACQUIRE_DEADLINE, tries_pool_once};
 use super::lease_name::{LeaseName, Names};
 use super::response_times::ResponseTimes;
-use super::{LinkId, OpId, Request};
+use super::steps::Request;
+use super::{LinkId, OpId};
 use crate::clock::millis;
 use crate::{Instant, Unknown};
 

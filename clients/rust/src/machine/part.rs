@@ -3,7 +3,8 @@
 //!
 //! Parts are borrowed, because a frame can have 10,000 of them and each is inspected several times.
 
-use api::wire::{self, Call, Step};
+use api::calls::Call;
+use api::wire::{self, Step};
 
 use super::instance::Instances;
 use super::lease_name::LeaseName;

@@ -1,7 +1,8 @@
 //! Decides what a reply proves about a call when other attempts of the call may be unanswered.
 
+use api::calls::{Call, Reply};
 use api::rules::{Ttl, surely_within};
-use api::wire::{Call, Code, Kind, Problem, Reply};
+use api::wire::{Code, Kind, Problem};
 
 use super::part::Part;
 use crate::Instant;
@@ -84,25 +85,7 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
             let requested = claim.names.iter().map(|name| (&claim.namespace, name));
             requested.eq(grants.iter().map(|grant| (&grant.namespace, &grant.name)))
         }
-        (Call::Hello(_), Reply::Welcome(_))
-        | (Call::Upgrade(_), Reply::Upgraded(_))
-        | (Call::Wait(_), Reply::Free(_))
-        | (Call::Get(_), Reply::Lease(_))
-        | (Call::List(_), Reply::Page(_))
-        | (Call::Count(_), Reply::Counted(_))
-        | (Call::Queue(_), Reply::Queue(_))
-        | (Call::Queues(_), Reply::Queues(_))
-        | (Call::Search(_), Reply::Rows(_))
-        | (Call::Jobs(_), Reply::Jobs(_))
-        | (Call::Schedule(_), Reply::Schedule(_))
-        | (Call::Pin(_) | Call::Unpin(_) | Call::Report(_) | Call::ForgetJob(_), Reply::Done)
-        | (Call::Watch(_), Reply::Watching(_))
-        | (Call::History(_), Reply::Ends(_))
-        | (Call::Members(_), Reply::Members(_))
-        | (Call::Tokens(_), Reply::Tokens(_))
-        | (Call::Namespaces(_), Reply::Namespaces(_))
-        | (Call::Cancel(_), Reply::Cancelled) => true,
-        _ => false,
+        _ => call.is_answered_by(reply),
     }
 }
 

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use api::wire::{self, Call, Code, Kind, Problem, Reply, ServerFrame};
+use api::calls::{Call, Reply, ServerFrame};
+use api::wire::{self, Code, Kind, Problem};
 
 use super::lease_name::{LeaseName, Names};
 use super::leases::named_parts;
 use super::op::{Attempt, Stage, in_doubt};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
-use super::{LinkId, Machine, OpId, Request, Response, Timer};
+use super::steps::{Request, Response};
+use super::{LinkId, Machine, OpId, Timer};
 use crate::{Error, Instant, Unavailable, Unknown, backoff, belief};
 
 impl Machine {

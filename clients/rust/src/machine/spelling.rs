@@ -3,7 +3,8 @@
 //! Otherwise a session could hold two guards for two spellings of one lease, and releasing one
 //! would end the other.
 
-use api::wire::{self, Call, Step};
+use api::calls::Call;
+use api::wire::{self, Step};
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 
 /// Returns a name in Unicode NFC, the form in which the cluster stores and compares names.

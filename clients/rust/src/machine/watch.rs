@@ -11,10 +11,11 @@
 
 use std::sync::Arc;
 
-use api::wire::{Call, Reply};
+use api::calls::{Call, Reply};
 
 use super::op::Stage;
-use super::{Effect, LinkId, Machine, OpId, Request, Response};
+use super::steps::{Effect, Request, Response};
+use super::{LinkId, Machine, OpId};
 
 impl Machine {
     /// Records that the member has started the watch. Its events will carry the id `frame`.

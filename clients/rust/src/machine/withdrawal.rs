@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use super::assignment::takes_lease;
 use super::op::{Purpose, Stage};
-use super::{Effect, Machine, OpId};
+use super::steps::Effect;
+use super::{Machine, OpId};
 use crate::Instant;
 
 /// An acquire of a free lease is usually answered within this time. A cancel could suppress that

@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::rules::Quoted;
-use api::wire::{Call, JOBS_CLUSTER_VERSION, ListJobs, Reply, Span, Welcome};
+use api::wire::{JOBS_CLUSTER_VERSION, ListJobs, Span, Welcome};
 
 use crate::clock::millis;
 use crate::{Acquire, Session, TimeUnit, warning};
@@ -29,7 +30,7 @@ pub(super) async fn warn_if_reported(
         name: Some(job.name.clone()),
         ..ListJobs::default()
     };
-    let Ok(Reply::Jobs(page)) = session.call(Call::Jobs(list), TIMEOUT).await else { return };
+    let Ok(Reply::Jobs(page)) = session.execute(Call::Jobs(list), TIMEOUT).await else { return };
     let mut attempts = page.jobs.iter().flat_map(|job| &job.attempts);
     if attempts.any(|attempt| unit.is_foreign_neighbour(key, &attempt.occurrence)) {
         warning::warn_once(&format!(

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::Task;
 use crate::ConnectionEvent;
-use crate::machine::{Input, LinkId};
+use crate::machine::LinkId;
+use crate::machine::steps::Input;
 use crate::warning::warn_at_most_every;
 
 /// Thousands of sessions in one process may leave the same member.

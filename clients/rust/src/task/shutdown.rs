@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
 use super::Task;
-use crate::machine::Input;
+use crate::machine::steps::Input;
 
 /// How long the member may take to answer the calls in flight, and their cleanup.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);

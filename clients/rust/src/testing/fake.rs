@@ -5,10 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code, Problem};
 
 use crate::job::Attempt;
-use crate::machine::{Request, Response};
+use crate::machine::steps::{Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::stop_margin::StopMargin;
 use crate::validity::Validity;

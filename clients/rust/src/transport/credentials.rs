@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{Code, Problem, Reply, ServerFrame};
+use api::calls::{Reply, ServerFrame};
+use api::wire::{Code, Problem};
 use rustls::ClientConfig;
 
 use crate::{Bearer, Tls};
@@ -54,11 +55,9 @@ pub(super) fn is_unauthenticated(reply: &Reply) -> bool {
 }
 
 /// Turns the refusal of outdated credentials into an error that the session retries at once.
-pub(super) fn as_retry(refusal: ServerFrame) -> ServerFrame {
+pub(super) fn as_retry(mut frame: ServerFrame) -> ServerFrame {
     let message = "the member refused the previous credentials, and the new ones have not connected yet. \
                    Nothing was done; try again, or check the files of the token and the certificate";
-    ServerFrame {
-        reply: Some(Reply::Error(Problem::new(Code::Stopping, message).retry_after_ms(0))),
-        ..refusal
-    }
+    frame.reply = Some(Reply::Error(Problem::new(Code::Stopping, message).retry_after_ms(0)));
+    frame
 }

@@ -127,7 +127,7 @@ fn parse_response(received: &[u8], key: &str) -> Result<Option<Upgrade>, Connect
         return Err(wrong_protocol("its upgrade headers do not match the request"));
     }
     let offers = Offers {
-        binary: header(api::binary::HEADER) == api::binary::VERSION.as_bytes(),
+        binary: header(api::calls::binary::HEADER) == api::calls::binary::VERSION.as_bytes(),
         patience: !header(api::wire::PATIENCE_OFFER_HEADER).is_empty(),
     };
     Ok(Some(Upgrade { head_bytes, offers }))

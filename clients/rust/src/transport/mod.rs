@@ -11,13 +11,14 @@ mod socket;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use api::wire::ServerFrame;
+use api::calls::ServerFrame;
 pub(crate) use credentials::Credentials;
 use futures_util::future::BoxFuture;
 use handshake::{ConnectError, connect};
 use socket::Socket;
 
-use crate::machine::{Input, LinkId};
+use crate::machine::LinkId;
+use crate::machine::steps::Input;
 use crate::rejections::Rejection;
 use crate::resolver::Resolver;
 use crate::{Bearer, Endpoint};

@@ -9,9 +9,10 @@ use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use api::calls::{Call, ClientFrame, ServerFrame};
 use api::rules::{FRAME_BYTES_MAX, REPLY_BYTES_MAX};
 use api::websocket::{self, Decoder, Message, Opcode, Role};
-use api::wire::{Call, ClientFrame, Code, Problem, ServerFrame};
+use api::wire::{Code, Problem};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::tls::{self, Stream};
@@ -67,7 +68,7 @@ impl Socket {
     pub(crate) fn send(&mut self, frame: &ClientFrame) -> Result<(), Problem> {
         let mut payload = Vec::with_capacity(CALL_BYTES);
         let is_binary = self.offers.binary
-            && api::binary::encode_call(frame.id, &frame.call, &mut payload)
+            && api::calls::binary::encode_call(frame.id, &frame.call, &mut payload)
             && fits_as_json(&frame.call, payload.len());
         if !is_binary {
             payload.clear();
@@ -144,7 +145,7 @@ impl Socket {
             let frame = match message {
                 Message::Text(text) => serde_json::from_str(&text).map(Some).map_err(unreadable),
                 Message::Binary(bytes) if self.offers.binary => {
-                    api::binary::decode_reply(&bytes).map(Some).map_err(unreadable)
+                    api::calls::binary::decode_reply(&bytes).map(Some).map_err(unreadable)
                 }
                 Message::Binary(_) => Err("an unexpected binary frame".to_owned()),
                 Message::Close(_, "") => Err("closed by the server".to_owned()),

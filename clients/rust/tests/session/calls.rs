@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, Reply};
+use api::wire::Code;
 use tenure_client::{Error, Session, Step, StepOutput, Unavailable};
 
 use crate::member::*;
@@ -43,7 +44,7 @@ async fn grant_is_claimed_extended_and_released() {
         assert!(matches!(call, Call::Release(release) if release.token == 7 && release.instance.is_some()));
         peer.reply(id, no(Code::NoLeader)).await;
         let (id, _) = peer.call().await;
-        peer.reply(id, wire::Reply::Released(api::Released { token: 7 })).await;
+        peer.reply(id, Reply::Released(api::Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(session.release(&grant), server);
     assert!(released.is_ok());
@@ -115,7 +116,7 @@ async fn interrupted_read_is_retried() {
         let mut peer = member.accept().await;
         let (id, call) = peer.call().await;
         assert!(matches!(call, Call::Wait(wait) if wait.after == Some(4)));
-        peer.reply(id, wire::Reply::Free(api::Free { revision: 5 })).await;
+        peer.reply(id, Reply::Free(api::Free { revision: 5 })).await;
         peer
     };
     let (outcome, _peer) = tokio::join!(session.wait("default", "a", Some(4), None), server);
@@ -156,7 +157,7 @@ async fn bulk_returns_one_result_per_step() {
     let server = async {
         let (id, call) = peer.call().await;
         assert!(matches!(call, Call::Bulk(steps) if steps.len() == 2));
-        peer.reply(id, wire::Reply::Bulk(vec![granted("a", 7, 30_000), no(Code::Held)])).await;
+        peer.reply(id, Reply::Bulk(vec![granted("a", 7, 30_000), no(Code::Held)])).await;
     };
     let (outcomes, ()) = tokio::join!(session.bulk(steps), server);
     let outcomes = outcomes.unwrap();
@@ -192,8 +193,8 @@ async fn raw_claim_gets_the_sessions_instance() {
         ttl_ms: Some(1_000),
         ..api::Claim::default()
     });
-    let (reply, sent) = tokio::join!(session.call(call, Duration::from_secs(60)), peer.grant(7));
-    assert!(matches!(reply, Ok(wire::Reply::Granted(grant)) if grant.token == 7));
+    let (reply, sent) = tokio::join!(session.execute(call, Duration::from_secs(60)), peer.grant(7));
+    assert!(matches!(reply, Ok(Reply::Granted(grant)) if grant.token == 7));
     assert!(matches!(sent, Call::Claim(claim) if claim.instance == Some(session.instance())));
 }
 

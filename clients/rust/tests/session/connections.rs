@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, Code, ErrorBody, Going, Problem, Push};
+use api::calls::Call;
+use api::wire::{Code, ErrorBody, Going, Problem, Push};
 use tenure_client::{Error, Options, Session, Unavailable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

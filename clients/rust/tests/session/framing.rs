@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use api::binary;
-use api::wire::{Call, Code, ServerFrame};
+use api::calls::binary;
+use api::calls::{Call, ServerFrame};
+use api::wire::Code;
 use futures_util::{SinkExt, StreamExt};
 use tenure_client::{Claim, Error, Session, Step};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

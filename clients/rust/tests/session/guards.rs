@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code};
 use tenure_client::{Acquire, Error, Guard, LossReason, Session, Transfer};
 
 use crate::member::*;
@@ -18,7 +19,7 @@ async fn guarded(session: &Session, peer: &mut Peer, ttl_ms: u64) -> Guard {
 }
 
 // Answers the next extend with `reply`.
-async fn answer_extend(peer: &mut Peer, reply: wire::Reply) {
+async fn answer_extend(peer: &mut Peer, reply: Reply) {
     let (id, call) = peer.call().await;
     assert!(matches!(call, Call::Extend(_)), "{call:?}");
     peer.reply(id, reply).await;
@@ -102,7 +103,7 @@ async fn a_guard_keeps_its_lease_until_it_is_released() {
             (id, call) = peer.call().await;
         }
         assert!(matches!(call, Call::Release(release) if release.token == 7));
-        peer.reply(id, wire::Reply::Released(api::Released { token: 7 })).await;
+        peer.reply(id, Reply::Released(api::Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(guard.release(), server);
     assert!(released.is_ok());
@@ -140,7 +141,7 @@ async fn revoked_lease_is_lost_at_safe_until_with_the_reason() {
         answer_extend(&mut peer, no(Code::Ending)).await;
         let (id, call) = peer.call().await;
         assert!(matches!(call, Call::Get(_)), "{call:?}");
-        let wire::Reply::Lease(mut seen) = lease("a") else { panic!() };
+        let Reply::Lease(mut seen) = lease("a") else { panic!() };
         seen.held = Some(wire::Held {
             holder: "h".to_owned(),
             token: 7,
@@ -152,7 +153,7 @@ async fn revoked_lease_is_lost_at_safe_until_with_the_reason() {
             value: None,
             held_for_ms: None,
         });
-        peer.reply(id, wire::Reply::Lease(seen)).await;
+        peer.reply(id, Reply::Lease(seen)).await;
     };
     let until = guard.safe_until().unwrap();
     let (lost, ()) = tokio::join!(guard.lost(), server);
@@ -180,7 +181,7 @@ async fn transfer_ends_belief_before_it_is_sent() {
         assert!(!guard.is_held(), "belief ended before the transfer was even received");
         assert!(matches!(call, Call::Transfer(transfer)
             if transfer.token == 7 && transfer.to == "other" && transfer.instance == guard.instance()));
-        peer.reply(id, wire::Reply::Released(api::Released { token: 7 })).await;
+        peer.reply(id, Reply::Released(api::Released { token: 7 })).await;
     };
     let (handed_on, ()) = tokio::join!(session.transfer(guard.grant(), Transfer::to("other")), server);
     assert!(handed_on.is_ok());

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::wire::{self, Call, Released, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Released};
 use tenure_client::{Acquire, Code, Error, Grant, LeaseSet, Session};
 
 use crate::member::*;
@@ -60,7 +61,7 @@ async fn first_read_covers_every_grant_within_the_session() {
         instance: Some(session.instance()),
         ..Default::default()
     };
-    let call = session.call(Call::Release(release), Duration::from_secs(60));
+    let call = session.execute(Call::Release(release), Duration::from_secs(60));
     assert_eq!(tokio::join!(call, answer_release(&mut peer)).1, older.instance());
     assert!(older.is_over());
 }

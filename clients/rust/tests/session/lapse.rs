@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, Code, Released, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{Code, Released};
 use tenure_client::{Error, Grant, Session, Step};
 
 use crate::member::*;

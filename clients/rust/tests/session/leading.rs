@@ -3,7 +3,8 @@
 use std::future::pending;
 use std::time::Duration;
 
-use api::wire::{self, Call, Push, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Push};
 use tenure_client::{Code, Error, Session, Term};
 use tokio::sync::{Notify, mpsc};
 

@@ -3,7 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code, Problem};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tenure_client::{Acquire, Error, Guard, Job, LeaseSet, Once, OnceOptions, Options, Period, Session};

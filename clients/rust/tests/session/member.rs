@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use api::wire::{self, Call, ClientFrame, Problem, Push, Reply, ServerFrame};
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
+use api::wire::{self, Problem, Push};
 use futures_util::{SinkExt, StreamExt};
 use tenure_client::{Claim, Clock, Endpoint, Instant, Options, Session};
 use tokio::net::{TcpListener, TcpStream};
@@ -57,7 +58,7 @@ impl Peer {
     /// The next call other than a hello.
     pub(crate) async fn call(&mut self) -> (u64, Call) {
         loop {
-            let ClientFrame { id, call } = self.frame().await.expect("the session ended");
+            let ClientFrame { id, call, .. } = self.frame().await.expect("the session ended");
             if !matches!(call, Call::Hello(_)) {
                 return (id, call);
             }
@@ -71,7 +72,9 @@ impl Peer {
 
     /// Answers the next frame, which must be a hello.
     pub(crate) async fn welcome(&mut self, cluster: &str, holder: Option<&str>) {
-        let Some(ClientFrame { id, call: Call::Hello(_) }) = self.frame().await else { panic!("no hello") };
+        let Some(ClientFrame { id, call: Call::Hello(_), .. }) = self.frame().await else {
+            panic!("no hello")
+        };
         let fields = serde_json::json!({"version": 1, "server": "mock", "cluster": cluster, "member": "1", "holder": holder});
         self.reply(id, Reply::Welcome(serde_json::from_value(fields).unwrap())).await;
     }

@@ -1,6 +1,6 @@
 //! `TENURE_NAMESPACE`. Each case runs in a child process, which has its own environment and stderr.
 
-use api::wire::Call;
+use api::calls::Call;
 use tenure_client::{Claim, Namespace, Options, Session};
 
 use crate::member::*;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use api::wire::{Call, Reply, Watching};
+use api::calls::{Call, Reply};
+use api::wire::Watching;
 use tenure_client::{
     Acquire, ClusterBinding, Endpoint, Error, LeaseSet, Period, Session, Term, Unavailable, Watch, compat,
 };

@@ -5,7 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{Call, Reply, Watching};
+use api::calls::{Call, Reply};
+use api::wire::Watching;
 use tempfile::NamedTempFile;
 use tenure_client::{Acquire, Bearer, Clock, Code, Error, Options, Session, Watch};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -1,6 +1,7 @@
 //! Watches, administrative calls and reads.
 
-use api::wire::{Call, Code, Push, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{Code, Push};
 use tenure_client::{Error, Revocation, Session, Unavailable, Watcher};
 
 use crate::member::*;

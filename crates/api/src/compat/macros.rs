@@ -39,11 +39,11 @@ macro_rules! frozen_struct {
         $(#[$meta:meta])* $name:ident { $($field:ident: $type:ty $(=> $convert:path)?),* }
         $(lacks $($added:ident),+)?
     ) => {
-        #[doc = concat!("[`crate::wire::", stringify!($name), "`] with the fields of version 0.1.0.")]
+        #[doc = concat!("[The newer type](current::", stringify!($name), ") without its later fields.")]
         #[derive(Clone, PartialEq, Eq)]
         $(#[$meta])*
         pub struct $name {$(
-            #[doc = concat!("See [`field@crate::wire::", stringify!($name), "::", stringify!($field), "`].")]
+            #[doc = concat!("See [this](field@current::", stringify!($name), "::", stringify!($field), ").")]
             pub $field: $type,
         )*}
 
@@ -101,7 +101,7 @@ macro_rules! frozen_enum {
         }
         $(lacks { $($added:tt)* })?
     ) => {
-        #[doc = concat!("[`crate::wire::", stringify!($name), "`] with the variants of version 0.1.0.")]
+        #[doc = concat!("[The newer type](current::", stringify!($name), ") without its later variants.")]
         #[derive(Clone, Debug, PartialEq, Eq)]
         #[allow(missing_docs, reason = "the current enum documents the variants")]
         pub enum $name { $($plain($body),)* $($nested($container),)* $($unit,)* }
@@ -130,5 +130,58 @@ macro_rules! frozen_enum {
         }
 
         same_json!($name);
+    };
+}
+
+/// Defines both frames, and `has_effect`, for the `Call` and `Reply` that are in scope.
+macro_rules! frozen_frames {
+    () => {
+        frozen_struct! {
+            #[derive(Debug)]
+            ClientFrame { id: u64, call: Call => From::from }
+        }
+
+        frozen_struct! {
+            #[derive(Debug)]
+            ServerFrame { id: Option<u64>, reply: Option<Reply> => optional, push: Option<Push> }
+        }
+
+        impl TryFrom<current::ClientFrame> for ClientFrame {
+            type Error = NewerMessage;
+
+            fn try_from(frame: current::ClientFrame) -> Result<ClientFrame, NewerMessage> {
+                Ok(ClientFrame { id: frame.id, call: frame.call.try_into()? })
+            }
+        }
+
+        impl TryFrom<current::ServerFrame> for ServerFrame {
+            type Error = NewerMessage;
+
+            fn try_from(frame: current::ServerFrame) -> Result<ServerFrame, NewerMessage> {
+                let reply = frame.reply.map(Reply::try_from).transpose()?;
+                Ok(ServerFrame { id: frame.id, reply, push: frame.push })
+            }
+        }
+
+        impl Call {
+            /// Whether the call can change state. If such a call gets no reply, its outcome is unknown.
+            pub fn has_effect(&self) -> bool {
+                // The frequent calls need no copy.
+                matches!(self, Call::Claim(_) | Call::Extend(_) | Call::Bulk(_))
+                    || current::Call::from(self.clone()).has_effect()
+            }
+        }
+
+        impl ServerFrame {
+            /// The frame that answers call `id`.
+            pub fn reply(id: u64, reply: Reply) -> Self {
+                Self { id: Some(id), reply: Some(reply), push: None }
+            }
+
+            /// The frame for a notification.
+            pub fn push(push: Push) -> Self {
+                Self { id: None, reply: None, push: Some(push) }
+            }
+        }
     };
 }

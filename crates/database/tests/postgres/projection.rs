@@ -3,7 +3,8 @@
 use database::temporary::{Replication, Server};
 use database::{Connection, Projection};
 use futures_util::future::join_all;
-use lease::{Claim, Command, Filter, Ttl};
+use lease::log::Command;
+use lease::{Claim, Filter, Ttl};
 use replica::{Handle, Window};
 use support::Relay;
 use tokio::task::JoinHandle;

@@ -1,7 +1,8 @@
 //! Schemas that earlier versions wrote must keep working.
 
 use database::temporary::Server;
-use lease::{Command, Outcome, Token, Ttl};
+use lease::log::Command;
+use lease::{Outcome, Token, Ttl};
 
 use crate::member::{claim, decide, grant, start_stored};
 use crate::support::{admin, url, wait_for};

@@ -8,7 +8,8 @@ use std::time::Duration;
 use lease::keys::{
     Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn, TxnResponse,
 };
-use lease::{Command, KEY_RESPONSE_BYTES_MAX, Namespace, Outcome, Refusal, Table, Token};
+use lease::log::Command;
+use lease::{KEY_RESPONSE_BYTES_MAX, Namespace, Outcome, Refusal, Table, Token};
 use tokio::time::{Instant, timeout_at};
 
 use super::shape;

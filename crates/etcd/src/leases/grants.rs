@@ -1,7 +1,8 @@
 //! The commands on the grant behind a lease id.
 
 use lease::keys::{lease_name, marked_instance};
-use lease::{Claim, Command, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
+use lease::log::Command;
+use lease::{Claim, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
 use replica::{GrantIdentity, Patience};
 use tokio::time::Instant;
 

@@ -11,8 +11,9 @@ pub(crate) mod keep_alive;
 mod ttl;
 
 use bytes::Bytes;
+use lease::Outcome;
 use lease::keys;
-use lease::{Command, Outcome};
+use lease::log::Command;
 
 use crate::call::Call;
 use crate::error::Error;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{Code, Problem, Reply, Wait};
+use api::calls::Reply;
+use api::wire::{Code, Problem, Wait};
 use lease::Ttl;
 
 use super::connection::{Connection, Identity};

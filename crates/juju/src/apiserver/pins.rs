@@ -10,7 +10,8 @@
 
 use std::collections::BTreeMap;
 
-use api::wire::{Call, Lease, List, Pin, Reply, Unpin};
+use api::calls::{Call, Reply};
+use api::wire::{Lease, List, Pin, Unpin};
 use serde::Deserialize;
 use serde_json::json;
 

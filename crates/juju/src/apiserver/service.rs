@@ -1,6 +1,7 @@
 //! What Juju's API needs from the server.
 
-use api::wire::{Call, Problem, Reply, Wait};
+use api::calls::{Call, Reply};
+use api::wire::{Problem, Wait};
 use lease::Role;
 
 /// The lease service, as one connection sees it. The implementation authorizes and audits every

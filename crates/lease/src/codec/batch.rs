@@ -1,10 +1,11 @@
 //! Encodes and decodes batches. The parent module describes the format.
 
 use crate::codec::{Reader, Writer};
+use crate::log::{Batch, Command, Request};
 use crate::versions::format_for;
 use crate::{
-    Batch, CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, Command, CredentialId, DecodeError, Entity,
-    GrantNext, Holder, Instance, Namespace, Reason, Request, RevokeWhen, Seq, Token, Unused, Value,
+    CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, CredentialId, DecodeError, Entity, GrantNext, Holder,
+    Instance, Namespace, Reason, RevokeWhen, Seq, Token, Unused, Value,
 };
 
 /// The size of the smallest request: an `Initialize` without `not_after`.

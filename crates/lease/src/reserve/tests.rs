@@ -1,5 +1,6 @@
 //! The reserve of leases. The tests set the counter, instead of claiming two million leases.
 
+use crate::log::{Batch, Command, Request};
 use crate::*;
 
 const FULL: Option<Refusal> = Some(Refusal::Full { what: Resource::Leases, limit: LEASES_MAX_DEFAULT });
@@ -15,9 +16,9 @@ fn claim(name: &str) -> Claim {
 }
 
 fn apply(table: &mut Table, command: Command) -> Option<Refusal> {
-    let predicted = table.refusal(Time::ZERO, &command);
+    let predicted = table.predict_refusal(Time::ZERO, &command);
     let requests = vec![Request { not_after: None, command }];
-    let applied = table.apply(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
+    let applied = table.apply_batch(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
     assert_eq!(predicted.is_some(), matches!(applied.outcomes[0], Outcome::Refused(_)));
     predicted
 }

@@ -2,6 +2,7 @@
 //! `snapshot_bytes.rs` have the round trips and the random damage.
 
 use lease::keys::*;
+use lease::log::{Command, Request};
 use lease::*;
 
 use super::{execute, grant, put, txn, unconditional, with_keys, write};
@@ -14,7 +15,7 @@ const TAIL: u8 = 6;
 
 fn encoded(operations: Vec<Operation>) -> Vec<u8> {
     let mut bytes = Vec::new();
-    Request { not_after: None, command: Command::Txn(txn("a", operations)) }.encode(&mut bytes);
+    Request::new(None, Command::Txn(txn("a", operations))).encode(&mut bytes);
     bytes
 }
 

@@ -1,6 +1,7 @@
 //! Each limit of the keys admits its own value, and refuses one more.
 
 use lease::keys::*;
+use lease::log::{Command, Request};
 use lease::*;
 
 use super::{everything, execute, grant, namespace, put, txn, unconditional, write};
@@ -96,7 +97,7 @@ fn nesting_is_limited() {
 #[test]
 fn largest_transaction_round_trips() {
     let room = TXN_BYTES_MAX - txn("a", vec![put_of(0, 0)]).size();
-    let request = Request { not_after: None, command: Command::Txn(txn("a", vec![put_of(0, room)])) };
+    let request = Request::new(None, Command::Txn(txn("a", vec![put_of(0, room)])));
     let mut bytes = Vec::new();
     request.encode(&mut bytes);
     assert_eq!(bytes.len(), 2 + TXN_BYTES_MAX);

@@ -6,6 +6,7 @@ mod model;
 pub(crate) mod random;
 
 use lease::keys::*;
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 use crate::snapshot_bytes::claimed;
@@ -32,10 +33,9 @@ fn txn(space: &str, operations: Vec<Operation>) -> Txn {
 
 /// Applies one command at the table's time, and checks that the dry run predicts its refusal.
 pub(crate) fn execute(table: &mut Table, command: Command) -> Outcome {
-    let predicted = table.refusal(table.now(), &command);
-    let requests = vec![Request { not_after: None, command }];
-    let outcome =
-        table.apply(1, &Batch { term: 1, stamp: table.now(), sweep: 0, requests }).outcomes.remove(0);
+    let predicted = table.predict_refusal(table.now(), &command);
+    let requests = vec![Request::new(None, command)];
+    let outcome = table.apply_batch(1, &Batch::new(1, table.now(), 0, requests)).outcomes.remove(0);
     assert_eq!(predicted.as_ref(), refusal(&outcome));
     outcome
 }

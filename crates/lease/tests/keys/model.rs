@@ -4,6 +4,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use lease::keys::*;
+use lease::log::{Batch, Command, Request};
 use lease::*;
 
 use super::random::Random;
@@ -80,11 +81,11 @@ impl Run {
 
     fn apply(&mut self, commands: Vec<Command>) {
         let stamp = self.twin.now.after(Ttl::from_millis(self.random.pick(&[0, 0, 100, 500])));
-        let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
-        let batch = Batch { term: 1, stamp, sweep: self.random.pick(&[0, 0, 1, SWEEP_MAX]), requests };
+        let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
+        let batch = Batch::new(1, stamp, self.random.pick(&[0, 0, 1, SWEEP_MAX]), requests);
         let prediction = self.predict(&batch);
         let keyspaces = self.table.keyspaces().count();
-        let applied = self.table.apply(1, &batch);
+        let applied = self.table.apply_batch(1, &batch);
         if self.table.keyspaces().count() < keyspaces {
             self.cases.insert("keyspace reclaimed".to_owned());
         }
@@ -116,7 +117,7 @@ impl Run {
     /// The result of the dry run, if it must equal that of the batch's first command.
     fn predict(&mut self, batch: &Batch) -> Option<Option<Refusal>> {
         let command = &batch.requests.first().filter(|_| batch.sweep == 0)?.command;
-        let predicted = self.table.refusal(batch.stamp, command);
+        let predicted = self.table.predict_refusal(batch.stamp, command);
         let is_overdue = |token: &Token| {
             let due = self.twin.grant_of(*token).and_then(|(key, _)| self.twin.leases[key].due());
             due.is_some_and(|(at, _)| at < batch.stamp)

@@ -3,7 +3,8 @@
 use std::error::Error;
 
 use lease::keys::*;
-use lease::{Command, Namespace, Table, Token};
+use lease::log::Command;
+use lease::{Namespace, Table, Token};
 
 use super::parse::{Args, key};
 

@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use api::wire::{Call, Reply};
+use api::calls::{Call, Reply};
 use clap::{Args, value_parser};
 use serde::Serialize;
 use tenure_client::{Error, Session};
@@ -185,7 +185,7 @@ impl Queue {
         let (session, release) = self.release();
         let (holder, token) = self.holder;
         let released_at = Instant::now();
-        let (released, woken) = tokio::join!(session.call(release, TIMEOUT), self.next_result());
+        let (released, woken) = tokio::join!(session.execute(release, TIMEOUT), self.next_result());
         if !matches!(released, Ok(Reply::Released(_))) {
             return Err(RunError::Broken(format!("unexpected response to a release: {released:?}")));
         }
@@ -236,7 +236,7 @@ impl Queue {
             deadline_ms: None,
             patience_ms: None,
         });
-        let grant = granted(session.call(extend, TIMEOUT).await)?;
+        let grant = granted(session.execute(extend, TIMEOUT).await)?;
         if grant.confirmed {
             Ok(())
         } else {
@@ -263,7 +263,7 @@ impl Queue {
         });
         let sender = self.sender.clone();
         let task = tokio::spawn(async move {
-            let answer = session.call(acquire, DAY).await;
+            let answer = session.execute(acquire, DAY).await;
             // Read the clock first, so that the channel is not measured.
             let at = Instant::now();
             let _ = sender.send(AcquireResult { number, at, answer });
@@ -309,7 +309,7 @@ impl Queue {
             self.sync(number).await?;
         }
         let (session, release) = self.release();
-        let released = session.call(release, TIMEOUT).await;
+        let released = session.execute(release, TIMEOUT).await;
         for session in self.sessions {
             session.close().await;
         }

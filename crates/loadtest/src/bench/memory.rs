@@ -181,7 +181,7 @@ impl Waiters {
         let connected: Vec<Session> = connecting.try_collect().await?;
         for session in &connected {
             let (session, wait) = (session.clone(), wait(&self.wanted));
-            self.waits.spawn(async move { format!("{:?}", session.call(wait, TTL).await) });
+            self.waits.spawn(async move { format!("{:?}", session.execute(wait, TTL).await) });
         }
         self.sessions.extend(connected);
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use api::wire::{Call, Reply};
+use api::calls::{Call, Reply};
 use tenure_client::{Claim, Error, Grant, Session, Step, StepOutput, Unavailable};
 use tokio::time::sleep;
 
@@ -118,7 +118,7 @@ pub(super) async fn expiry_lateness(
 
 /// Waits until the claim's lease is free, and returns the time of the response.
 pub(super) async fn wait_until_free(session: Session, claim: Claim) -> Result<Instant, RunError> {
-    match session.call(wait(&claim), TIMEOUT).await {
+    match session.execute(wait(&claim), TIMEOUT).await {
         Ok(Reply::Free(_)) => Ok(Instant::now()),
         other => Err(broken(format!("unexpected response to a wait: {other:?}"))),
     }

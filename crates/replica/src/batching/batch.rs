@@ -18,12 +18,13 @@
 
 use std::collections::VecDeque;
 
+use lease::log::{Batch, Command, Request};
 use lease::{
-    BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Batch, Claim, Command, CredentialId, GrantNext, Key, QUEUE_MAX,
-    Request, Time, Ttl,
+    BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Claim, CredentialId, GrantNext, Key, QUEUE_MAX, Time, Ttl,
 };
 
 use super::admission::{Admission, Load, claims_in_batch, sheds};
+use super::command_size::size_of_command;
 use super::frame_answers::AnswerSlot;
 use crate::clock::Mono;
 use crate::request::{GrantIdentity, Proposal, TransferPolicy};
@@ -56,7 +57,7 @@ impl PendingCommand {
     /// The command of a local client, which arrived at `now`.
     pub(crate) fn new(proposal: Proposal, now: Mono) -> PendingCommand {
         let Proposal { command, expected_grant, transfer_policy, credential, deadline, reply, .. } = proposal;
-        let (request, due) = (Request { not_after: None, command }, now.after(deadline));
+        let (request, due) = (Request::new(None, command), now.after(deadline));
         let origin = Origin::Client(reply);
         PendingCommand {
             request,
@@ -277,7 +278,7 @@ impl Batcher {
         let pending = builder.pending;
         self.record_batch(mono, &pending);
         let requests = pending.iter().map(|pending| pending.request.clone()).collect();
-        SealedBatch { batch: Batch { term, stamp, sweep, requests }, pending, later }
+        SealedBatch { batch: Batch::new(term, stamp, sweep, requests), pending, later }
     }
 
     /// Removes the command that is served next.
@@ -397,7 +398,7 @@ fn pending_grant(command: Command) -> PendingCommand {
         unreachable!("the queue grants by no other command")
     };
     let origin = Origin::Queue(key.clone());
-    let request = Request { not_after: None, command };
+    let request = Request::new(None, command);
     let (received, due) = (Mono(0), Mono(u64::MAX));
     PendingCommand {
         request,
@@ -440,56 +441,6 @@ fn class_of(pending: &PendingCommand) -> usize {
         // each.
         _ => WAIT,
     }
-}
-
-/// The approximate size of a command in the log, without its strings.
-const FIXED: usize = 40;
-/// The most transactions in one batch that compare or delete a range.
-const SCANS_MAX: usize = 4;
-
-/// The approximate size of a command in the log, in bytes.
-pub(crate) fn size_of_command(command: &Command) -> usize {
-    let strings = match command {
-        Command::Claim(_) | Command::ClaimAll(_) => return command.claims().iter().map(size_of_claim).sum(),
-        Command::ExtendWithValue { value, .. } => value.as_str().len(),
-        Command::GrantNext(grant) => return size_of_grant_next(grant),
-        Command::Transfer { to, .. } => to.holder.as_str().len(),
-        Command::Revoke { why, heir, .. } => {
-            why.as_str().len() + heir.as_ref().map_or(0, |heir| heir.holder.as_str().len())
-        }
-        Command::Pin { key, entity, why } => size_of_key(key) + entity.as_str().len() + why.as_str().len(),
-        Command::Unpin { key, entity } => size_of_key(key) + entity.as_str().len(),
-        Command::Report { report, .. } => {
-            report.occurrence.as_str().len()
-                + report.schedule.as_ref().map_or(0, |it| it.cron.as_str().len() + it.zone.as_str().len())
-        }
-        Command::ForgetJob { key } => size_of_key(key),
-        Command::Reclaim(_) => lease::NAMESPACE_BYTES_MAX,
-        Command::Set { changes, .. } => FIXED * changes.len(),
-        // A scan can take milliseconds, and extends wait for the whole batch.
-        Command::Txn(txn) if txn.scans() => txn.size().max(BATCH_BYTES_SEAL / SCANS_MAX),
-        Command::Txn(txn) => txn.size(),
-        Command::Extend { .. }
-        | Command::Release { .. }
-        | Command::ReleaseWithCooldown { .. }
-        | Command::EndCooldown { .. }
-        | Command::Initialize { .. } => 0,
-    };
-    FIXED + strings
-}
-
-/// The approximate size of a `GrantNext` in the log, in bytes.
-fn size_of_grant_next(grant: &GrantNext) -> usize {
-    FIXED + size_of::<lease::Seq>() + size_of_key(&grant.key) + grant.to.holder.as_str().len()
-}
-
-fn size_of_claim(claim: &Claim) -> usize {
-    let value = claim.value.as_ref().map_or(0, |value| value.as_str().len());
-    FIXED + size_of_key(&claim.key) + claim.holder.as_str().len() + value
-}
-
-fn size_of_key(key: &Key) -> usize {
-    key.namespace.as_str().len() + key.name.as_str().len()
 }
 
 #[cfg(test)]

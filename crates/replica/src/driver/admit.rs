@@ -5,9 +5,8 @@
 
 use std::sync::Arc;
 
-use lease::{
-    Claim, Command, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl,
-};
+use lease::log::Command;
+use lease::{Claim, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl};
 
 use super::Driver;
 use super::barriers::{BarrierWaiter, IndexFuture};
@@ -38,7 +37,7 @@ impl<E: Engine> Driver<E> {
         let mut state = self.shared.state();
         let (at, lease_now) = (state.reading(), leader.clock.read(state.table.now(), now));
         let mut unchecked = std::mem::take(&mut self.unchecked);
-        state.table.warm(unchecked.iter().map(|pending| &pending.request.command));
+        state.table.prefetch(unchecked.iter().map(|pending| &pending.request.command));
         for mut pending in unchecked.drain(..) {
             if !pending.is_forwarded() {
                 let mut deadline = pending.due.since(now);
@@ -238,7 +237,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
         *ttl = state.table.grant(*token).map_or(TTL_DEFAULT, |(_, grant)| grant.ttl);
     }
     let found = resolve_successor(state, command);
-    match (state.table.refusal(lease_now, command), &pending.origin) {
+    match (state.table.predict_refusal(lease_now, command), &pending.origin) {
         (Some(refusal), Origin::Acquire(id)) if is_transient(&refusal) => return Check::Joins(*id),
         (Some(refusal), _) => return Check::Refused(refusal),
         (None, _) => {}

@@ -1,6 +1,7 @@
 //! Sets the cluster version of a new cluster, and keeps newer commands away from older members.
 
-use lease::{Batch, Command, DEADLINE_DEFAULT, LATE_CLAIMS_SINCE, Outcome, Seq};
+use lease::log::{Batch, Command};
+use lease::{DEADLINE_DEFAULT, LATE_CLAIMS_SINCE, Outcome, Seq};
 
 use super::Driver;
 use crate::batching::batch::PendingCommand;
@@ -21,7 +22,7 @@ impl<E: Engine> Driver<E> {
         let cluster_version = state.first_version;
         let command = Command::Initialize { cluster_version };
         leader.is_initializing = state.table.settings().cluster_version < cluster_version
-            && state.table.refusal(state.table.now(), &command).is_none();
+            && state.table.predict_refusal(state.table.now(), &command).is_none();
         drop(state);
         if leader.is_initializing && self.batcher.len() == 0 && self.proposed.is_idle() {
             let deadline = DEADLINE_DEFAULT;

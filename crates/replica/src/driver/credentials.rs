@@ -16,7 +16,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::{Change, Command, CredentialId, Table, Ttl};
+use lease::log::Command;
+use lease::{Change, CredentialId, Table, Ttl};
 
 use super::Driver;
 use crate::batching::batch::{PendingCommand, SealedBatch};

@@ -15,7 +15,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::{Command, Refusal, Ttl};
+use lease::log::Command;
+use lease::{Refusal, Ttl};
 
 use super::Driver;
 use super::role::Role;
@@ -73,7 +74,8 @@ impl<E: Engine> Driver<E> {
         // A waiter that has since won the lease with a plain claim has used up its place.
         let is_used = |place: &Place| {
             let claim = Command::Claim(place.claim.clone());
-            place.pool.is_none() && state.table.refusal(state.table.now(), &claim) == Some(Refusal::Late)
+            place.pool.is_none()
+                && state.table.predict_refusal(state.table.now(), &claim) == Some(Refusal::Late)
         };
         places.retain(|place| !is_used(place));
         let moved = state.queue.restore_places(places, arrived);

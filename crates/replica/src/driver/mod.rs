@@ -67,7 +67,8 @@ mod waiters;
 
 use std::sync::Arc;
 
-use lease::{BATCH_COMMANDS_MAX, Command, DEADLINE_DEFAULT, Outcome, Refusal, Request, Ttl};
+use lease::log::{Command, Request};
+use lease::{BATCH_COMMANDS_MAX, DEADLINE_DEFAULT, Outcome, Refusal, Ttl};
 use openraft_rt::AsyncRuntime;
 
 use barriers::{BarrierWaiter, Barriers};
@@ -415,7 +416,7 @@ impl<E: Engine> Driver<E> {
 
 /// The claim that acquire `id` begins with; `None` if the acquire is answered.
 fn claim_of_acquire(queue: &Queue, id: u64, now: Mono, timing: &Timing) -> Option<PendingCommand> {
-    let request = Request { not_after: None, command: Command::Claim(queue.claim(id)?.clone()) };
+    let request = Request::new(None, Command::Claim(queue.claim(id)?.clone()));
     let due = now.after(ttl(timing.write_timeout(duration(DEADLINE_DEFAULT))));
     let origin = Origin::Acquire(id);
     Some(PendingCommand {

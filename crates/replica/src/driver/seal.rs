@@ -11,11 +11,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use lease::{BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Command, Key, RevokeWhen, SWEEP_MAX, Table, Token};
+use lease::log::Command;
+use lease::{BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Key, RevokeWhen, SWEEP_MAX, Table, Token};
 
 use super::Driver;
 use super::admit::first_claim_ttl;
-use crate::batching::batch::{GrantPlacement, Origin, SealedBatch, size_of_command};
+use crate::batching::batch::{GrantPlacement, Origin, SealedBatch};
+use crate::batching::command_size::size_of_command;
 use crate::clock::{Mono, TICK};
 use crate::engine::Engine;
 use crate::response::{Answer, send_all};

@@ -1,7 +1,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use lease::keys::{Branch, Operation, PutLease, Txn};
-use lease::{Batch, Command, KEY_HISTORY_BYTES_MAX, KEYS_SINCE, Recovery, Request, Time};
+use lease::log::{Batch, Command, Request};
+use lease::{KEY_HISTORY_BYTES_MAX, KEYS_SINCE, Recovery, Time};
 
 use super::*;
 
@@ -24,8 +25,8 @@ impl Rig {
     }
 
     fn apply(&mut self, command: Command) {
-        let requests = vec![Request { not_after: None, command }];
-        let applied = self.table.apply(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
+        let requests = vec![Request::new(None, command)];
+        let applied = self.table.apply_batch(1, &Batch::new(1, Time::ZERO, 0, requests));
         self.watches.on_applied(&applied.changed_keys, &self.table).iter().for_each(|wake| wake());
     }
 

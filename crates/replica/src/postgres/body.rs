@@ -5,7 +5,7 @@
 //!           the database when the term began: system identifier u64, timeline u32, table oid u32
 //!           kind u8, content
 //! content   0 heartbeat  nothing
-//!           1 batch      lease::Batch's bytes
+//!           1 batch      lease::log::Batch's bytes
 //!           2 begin      lost u8: 1 if the database may have lost entries before this one
 //!           3 over       present u8, and if it is 1, the successor's id u64
 //! ```
@@ -18,7 +18,8 @@
 
 use std::sync::Arc;
 
-use lease::{Batch, DecodeError};
+use lease::DecodeError;
+use lease::log::Batch;
 
 use super::database::DatabaseIdentity;
 use crate::codec::Reader;
@@ -130,7 +131,7 @@ mod tests {
 
     #[test]
     fn every_kind_decodes_unless_it_is_cut_or_changed() {
-        let tick = Batch { term: 3, stamp: lease::Time::from_nanos(5), sweep: 1, requests: Vec::new() };
+        let tick = Batch::new(3, lease::Time::from_nanos(5), 1, Vec::new());
         let contents = [
             Content::Heartbeat,
             Content::Batch(Arc::new(tick)),

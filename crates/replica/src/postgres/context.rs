@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 use futures_util::task::AtomicWaker;
-use lease::{Batch, Ttl};
+use lease::Ttl;
+use lease::log::Batch;
 use openraft_rt::AsyncRuntime;
 
 use super::database::{

@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures_channel::oneshot;
 use futures_util::future::{BoxFuture, UnwrapOrElse};
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use lease::{Batch, Ttl};
+use lease::Ttl;
+use lease::log::Batch;
 
 use super::context::Context;
 use super::members;

@@ -5,10 +5,8 @@ mod pools;
 
 use std::sync::{Arc, Mutex};
 
-use lease::{
-    Batch, Command, GrantNext, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, Successor, Table, Time,
-    Token,
-};
+use lease::log::{Batch, Command, Request};
+use lease::{GrantNext, Name, Namespace, Outcome, SWEEP_MAX, Seq, Successor, Table, Time, Token};
 
 use super::*;
 use crate::response::send_all;
@@ -48,9 +46,9 @@ impl Rig {
     }
 
     fn apply(&mut self, commands: Vec<Command>) -> Vec<Outcome> {
-        let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
-        let batch = Batch { term: 1, stamp: Time::from_nanos(1), sweep: SWEEP_MAX, requests };
-        let applied = self.table.apply(1, &batch);
+        let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
+        let batch = Batch::new(1, Time::from_nanos(1), SWEEP_MAX, requests);
+        let applied = self.table.apply_batch(1, &batch);
         let due = self.queue.on_applied(&applied, &self.table, Reading::default());
         send_all(due);
         applied.outcomes

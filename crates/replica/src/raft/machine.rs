@@ -1,6 +1,6 @@
 //! Implements openraft's state machine on the lease table.
 //!
-//! To apply an entry, it takes the lock, calls `Table::apply`, collects the due notifications,
+//! To apply an entry, it takes the lock, calls `Table::apply_batch`, collects the due notifications,
 //! unlocks and sends them. The state is only in memory. Startup rebuilds it from the newest
 //! snapshot and the log.
 

@@ -44,7 +44,7 @@ use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::Batch;
+use lease::log::Batch;
 use openraft::async_runtime::AsyncRuntime;
 use openraft::errors::ClientWriteError;
 use openraft::metrics::RaftServerMetrics;

@@ -4,7 +4,8 @@
 
 use std::sync::atomic::Ordering;
 
-use lease::{Claim, Command, CredentialId, Key, RETRY_AFTER_MIN, Revision, Ttl};
+use lease::log::Command;
+use lease::{Claim, CredentialId, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
 use crate::batching::batch::PendingCommand;

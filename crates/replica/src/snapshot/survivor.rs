@@ -45,7 +45,7 @@ impl Backup {
                 EntryPayload::Membership(membership) => {
                     last_membership = Membership::new(Some(id), membership)
                 }
-                EntryPayload::Normal(Data(batch)) => drop(table.apply(id.leader_id.term, &batch)),
+                EntryPayload::Normal(Data(batch)) => drop(table.apply_batch(id.leader_id.term, &batch)),
             }
             last_log_id = Some(id);
             Ok(())

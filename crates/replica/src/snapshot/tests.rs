@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use lease::{
-    Batch, Claim, Command, Entity, Holder, Instance, Key, Name, Namespace, Reason, Request, Seq, Time, Ttl,
-};
+use lease::log::{Batch, Command, Request};
+use lease::{Claim, Entity, Holder, Instance, Key, Name, Namespace, Reason, Seq, Time, Ttl};
 use proptest::prelude::*;
 
 use super::parsers::{read, sealed, sealed_snapshot, snapshot};
@@ -38,9 +37,9 @@ fn table() -> Table {
     };
     let mut table = Table::new(0);
     for (at, commands) in [(0, vec![claim("a"), claim("b"), pin]), (10_000, vec![claim("d")])] {
-        let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
+        let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
         let stamp = Time::ZERO.after(Ttl::from_millis(at));
-        table.apply(1, &Batch { term: 1, stamp, sweep: 10, requests });
+        table.apply_batch(1, &Batch::new(1, stamp, 10, requests));
     }
     table
 }

@@ -91,7 +91,7 @@ async fn apply(service: &Service, wanted: &CredentialChange) {
                 if pause == TRY_EVERY_MAX {
                     // Stop making clients wait for the token.
                     service.set_first_token_waits(false);
-                    if let CallResult::Reply(api::wire::Reply::Error(why)) = done {
+                    if let CallResult::Reply(api::calls::Reply::Error(why)) = done {
                         tracing::warn!(%why, "the first operator's token (auth.first_token) is not installed yet");
                     }
                 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use api::wire::{Code, Reply};
+use api::calls::Reply;
+use api::wire::Code;
 use replica::metrics::Histogram;
 
 /// The counters that all protocols of a member share.

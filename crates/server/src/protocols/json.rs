@@ -139,7 +139,8 @@ fn check_depth(text: &str) -> Result<(), Problem> {
 
 #[cfg(test)]
 mod tests {
-    use api::wire::{Claim, ClientFrame, Extend};
+    use api::calls::ClientFrame;
+    use api::wire::{Claim, Extend};
     use proptest::prelude::*;
 
     use super::*;
@@ -237,7 +238,7 @@ mod tests {
     fn unknown_call_lists_the_known_calls() {
         let problem = frame(r#"{"id":1,"call":{"steal":{}}}"#);
         assert_eq!(problem.code, Code::NotFound);
-        assert!(problem.message.contains("`steal`, expected one of `hello`, `claim`"), "{}", problem.message);
+        assert!(problem.message.contains("`steal`, expected one of `claim`, `hello`"), "{}", problem.message);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Converts replies and problems to HTTP responses.
 
-use api::wire::{Code, ErrorBody, Grants, Problem, Reply};
+use api::calls::Reply;
+use api::wire::{Code, ErrorBody, Grants, Problem};
 use axum::Extension;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -23,33 +24,15 @@ impl<T: serde::Serialize> IntoResponse for Json<T> {
 /// The HTTP response for a reply.
 pub(super) fn reply(reply: Reply) -> Response {
     match reply {
-        Reply::Granted(grant) => Json(grant).into_response(),
-        Reply::Released(released) => Json(released).into_response(),
-        Reply::Free(free) => Json(free).into_response(),
-        Reply::Lease(lease) => Json(*lease).into_response(),
-        Reply::Page(page) => Json(page).into_response(),
-        Reply::Counted(counted) => Json(counted).into_response(),
-        Reply::Ending(ending) => Json(ending).into_response(),
-        Reply::Ends(ends) => Json(ends).into_response(),
-        Reply::Queue(queue) => Json(queue).into_response(),
-        Reply::Queues(queues) => Json(queues).into_response(),
-        Reply::Rows(rows) => Json(rows).into_response(),
-        Reply::Schedule(plan) => Json(plan).into_response(),
-        Reply::Jobs(jobs) => Json(jobs).into_response(),
-        Reply::Members(members) => Json(members).into_response(),
-        Reply::Tokens(tokens) => Json(tokens).into_response(),
-        Reply::Namespaces(namespaces) => Json(namespaces).into_response(),
-        Reply::Checked(checked) => Json(checked).into_response(),
         Reply::Done => StatusCode::NO_CONTENT.into_response(),
         Reply::Error(error) => problem(error),
         Reply::Blocked(blocked) => error_response(status_of(&blocked.problem), &blocked.problem, &blocked),
         Reply::Grants(grants) => Json(Grants { grants }).into_response(),
-        Reply::Welcome(welcome) => Json(welcome).into_response(),
-        Reply::Upgraded(upgraded) => Json(upgraded).into_response(),
         Reply::Bulk(_) | Reply::Watching(_) | Reply::Cancelled => {
             debug_assert!(false, "this reply exists only in sessions");
             problem(Problem::new(Code::NotFound, "this reply exists only in sessions"))
         }
+        reply => Json(reply.payload()).into_response(),
     }
 }
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::wire::{LeaseKeys, Problem, Reply, Stale};
+use api::calls::Reply;
+use api::wire::{LeaseKeys, Problem, Stale};
 use lease::{Credential, CredentialId, End, GrantView, Key, LeaseView, Refusal, Revision, Token, Ttl};
 use replica::{Answer, Patience, Reading, Unavailable, WaitOutcome, WatchError};
 

@@ -1,7 +1,8 @@
 //! Describes a call in the field `what` of its audit entry.
 
+use api::calls::Call;
 use api::wire::{
-    Call, ChangeMembers, ChangeNamespaces, ChangeTokens, Extend, Release, Revoke, Span, Step, TokenChange,
+    ChangeMembers, ChangeNamespaces, ChangeTokens, Extend, Release, Revoke, Span, Step, TokenChange,
 };
 use lease::CLUSTER_VERSION_KNOWN;
 

@@ -4,7 +4,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
 use std::time::Duration;
 
-use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
+use lease::log::{Batch, Command, Request};
+use lease::{Key, Revision, Table, Time, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{
     Age, Answer, EventPage, FrozenState, Link, MemberChange, MemberChangeError, MemberView, NoNetwork,
@@ -130,9 +131,9 @@ impl Fake {
         {
             *ttl = state.table.grant(*token).map_or(lease::TTL_DEFAULT, |(_, grant)| grant.ttl);
         }
-        let request = Request { not_after: None, command };
-        let batch = Batch { term: 1, stamp: state.now, sweep: 10, requests: vec![request] };
-        let outcome = state.table.apply(1, &batch).outcomes.pop().unwrap();
+        let request = Request::new(None, command);
+        let batch = Batch::new(1, state.now, 10, vec![request]);
+        let outcome = state.table.apply_batch(1, &batch).outcomes.pop().unwrap();
         Answer::Decided { outcome, at: reading(&state.table) }
     }
 }

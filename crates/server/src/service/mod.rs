@@ -46,7 +46,8 @@ use std::sync::{
 };
 use std::time::{Duration, Instant};
 
-use api::wire::{Call, Code, Problem, Welcome};
+use api::calls::Call;
+use api::wire::{Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Ttl};
 use replica::{Proposal, Status};
 
@@ -154,13 +155,13 @@ impl Service {
     }
 
     /// Converts the result of a call to its reply.
-    pub(crate) fn reply_of(&self, result: CallResult) -> api::wire::Reply {
+    pub(crate) fn reply_of(&self, result: CallResult) -> api::calls::Reply {
         let idle = match &result {
             CallResult::Ends { ends, .. } => self.idle.since_each(ends.iter().map(|(_, end)| end.at)),
             _ => Vec::new(),
         };
         let mut reply = result.reply(&mut rand::random);
-        if let api::wire::Reply::Ends(history) = &mut reply {
+        if let api::calls::Reply::Ends(history) = &mut reply {
             for (item, idle_ms) in history.ends.iter_mut().zip(idle) {
                 item.end.ago_ms += idle_ms;
             }
@@ -204,19 +205,19 @@ impl Service {
     }
 
     /// Submits a call and waits for its reply, at most until its deadline.
-    pub(crate) async fn execute(&self, caller: &Arc<Caller>, call: Call) -> api::wire::Reply {
+    pub(crate) async fn execute(&self, caller: &Arc<Caller>, call: Call) -> api::calls::Reply {
         let timeout = response_timeout(&call);
         let is_command = call.has_effect();
         let (sender, receiver) = tokio::sync::oneshot::channel();
         self.submit(caller, call, sender);
         match tokio::time::timeout(timeout, receiver).await {
             Ok(Ok(result)) => self.reply_of(result),
-            _ => api::wire::Reply::Error(unanswered(is_command)),
+            _ => api::calls::Reply::Error(unanswered(is_command)),
         }
     }
 
     /// Starts a call and sends its result to `responder`. Waits, acquires, watches, cancels and
-    /// reads of a queue have their own entry points.
+    /// reads of a queue or a schedule have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
             return responder.reject(stopping());
@@ -224,7 +225,10 @@ impl Service {
         let call = rights::narrowed(caller, call);
         let permitted = match rights::operation_of(&call) {
             Some((operation, scope)) => self.permit(caller, operation, scope),
-            None => self.reauthenticate(caller).map(|()| CallPermit::default()),
+            None if rights::needs_only_authentication(&call) => {
+                self.reauthenticate(caller).map(|()| CallPermit::default())
+            }
+            None => Err(Problem::new(Code::Forbidden, "no role has the right to make this call")),
         };
         let responder = match permitted {
             Ok(permit) => AuditedResponder::new(self.describe(caller, permit, &call), responder),
@@ -254,18 +258,7 @@ impl Service {
             Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
             Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
             Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
-            Call::Wait(_)
-            | Call::Acquire(_)
-            | Call::Watch(_)
-            | Call::Cancel(_)
-            | Call::Queue(_)
-            | Call::Schedule(_)
-            | Call::Queues(_) => {
-                responder.reject(Problem::new(
-                    Code::NotFound,
-                    "wait, acquire, watch, cancel, schedule, queue and queues cannot be submitted as ordinary calls",
-                ));
-            }
+            _ => responder.reject(Problem::new(Code::NotFound, "this member has no handler for the call")),
         }
     }
 
@@ -321,26 +314,12 @@ impl Service {
 /// How long a protocol waits for the result of `call` before it reports a timeout.
 pub(crate) fn response_timeout(call: &Call) -> Duration {
     let deadline_ms = match call {
-        Call::Claim(claim) => claim.deadline_ms,
-        Call::ClaimAll(claim) => claim.deadline_ms,
-        Call::Upgrade(upgrade) => upgrade.deadline_ms,
-        Call::Extend(extend) => extend.deadline_ms,
-        Call::Release(release) => release.deadline_ms,
-        Call::Transfer(transfer) => transfer.deadline_ms,
-        Call::Revoke(revoke) => revoke.deadline_ms,
-        Call::Pin(pin) => pin.deadline_ms,
-        Call::Unpin(unpin) => unpin.deadline_ms,
-        Call::Report(report) => report.deadline_ms,
-        Call::ForgetJob(forget) => forget.deadline_ms,
-        Call::Members(members) => members.deadline_ms,
-        Call::Tokens(tokens) => tokens.deadline_ms,
-        Call::Namespaces(namespaces) => namespaces.deadline_ms,
         // A step without a deadline gets the default, which may exceed the other steps' deadlines.
         Call::Bulk(steps) => {
             let default = DEADLINE_DEFAULT.as_millis();
             steps.iter().map(|step| calls::bulk::deadline_ms(step).unwrap_or(default)).max()
         }
-        _ => None,
+        call => call.deadline_ms(),
     };
     let deadline_ms =
         deadline_ms.map_or(DEADLINE_DEFAULT.as_millis(), |millis| millis.min(DEADLINE_MAX.as_millis()));

@@ -1,7 +1,8 @@
 //! Converts a call to a proposal: the command, the grant that it targets, and the deadline.
 
 use api::wire::{Code, Problem, Step};
-use lease::{Claim, Command, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
+use lease::log::Command;
+use lease::{Claim, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, parse};

@@ -131,10 +131,10 @@ pub(super) fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcom
         CallResult::Answered { answer, .. } | CallResult::ClaimedAll { answer, .. } => answer,
         CallResult::Members(Ok(_), _)
         | CallResult::Tokens(_)
-        | CallResult::Reply(api::wire::Reply::Namespaces(_) | api::wire::Reply::Upgraded(_)) => {
+        | CallResult::Reply(api::calls::Reply::Namespaces(_) | api::calls::Reply::Upgraded(_)) => {
             return (AuditOutcome::Effective("done"), None);
         }
-        CallResult::Reply(api::wire::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
+        CallResult::Reply(api::calls::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
         CallResult::Members(Err(replica::MemberChangeError::Unknown), _) => {
             return (AuditOutcome::Effective("unknown"), None);
         }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, ClaimAll, Code, ListJobs, NAMESPACE_DEFAULT, Problem, Release, Step, Watch};
+use api::calls::Call;
+use api::wire::{ClaimAll, Code, ListJobs, NAMESPACE_DEFAULT, Problem, Release, Step, Watch};
 use lease::{Filter, RETRY_AFTER_MIN, Ttl};
 use replica::shares::{Exhausted, Resource};
 
@@ -11,8 +12,13 @@ use crate::identity::{
     AccessDenied, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded, Operation, Scope,
 };
 
-/// The operation and scope of a call. `None` for a hello and a cancel. Also `None` for a bulk call
-/// and a claim of several leases, whose parts are authorized individually.
+/// A hello needs no right. The parts of a bulk call, and of a claim of several leases, are authorized
+/// individually.
+pub(super) fn needs_only_authentication(call: &Call) -> bool {
+    matches!(call, Call::Hello(_) | Call::Bulk(_) | Call::ClaimAll(_))
+}
+
+/// The operation and scope of a call. `None` denies the call, unless it [`needs_only_authentication`].
 pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
     Some(match call {
         Call::Claim(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
@@ -60,7 +66,7 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Namespaces(it) if it.change.is_some() => (Operation::ChangeNamespaces, Scope::Cluster),
         Call::Namespaces(_) => (Operation::Namespaces, Scope::Cluster),
         Call::Upgrade(_) => (Operation::ChangeMembers, Scope::Cluster),
-        Call::ClaimAll(_) | Call::Hello(_) | Call::Cancel(_) | Call::Bulk(_) => return None,
+        _ => return None,
     })
 }
 

@@ -6,9 +6,8 @@ mod version;
 
 use std::sync::{Arc, mpsc};
 
-use api::wire::{
-    Call, Claim, Code, Extend, Get, Grant, Hello, List, Problem, Release, Reply, Stale, Step, Wait,
-};
+use api::calls::{Call, Reply};
+use api::wire::{Claim, Code, Extend, Get, Grant, Hello, List, Problem, Release, Stale, Step, Wait};
 use replica::{Answer, Reading, TokenMismatch, Unavailable};
 
 use super::fake::Fake;
@@ -348,7 +347,7 @@ fn a_page_of_the_largest_leases_fits_into_a_frame() {
     let (mut seen, mut pages) = (0, 0);
     loop {
         let reply = bench.call(Call::List(list.clone()));
-        let frame = serde_json::to_string(&api::wire::ServerFrame::reply(1, reply.clone())).unwrap();
+        let frame = serde_json::to_string(&api::calls::ServerFrame::reply(1, reply.clone())).unwrap();
         assert!(frame.len() <= lease::REPLY_BYTES_MAX, "{} bytes", frame.len());
         let Reply::Page(page) = reply else { panic!("no page") };
         (seen, pages) = (seen + page.leases.len(), pages + 1);

@@ -5,7 +5,8 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 
-use lease::{Batch, Claim, Command, Entity, Holder, Instance, Key, Name, Namespace, Reason, Request};
+use lease::log::{Batch, Command, Request};
+use lease::{Claim, Entity, Holder, Instance, Key, Name, Namespace, Reason};
 use lease::{RevokeWhen, Seq, Table, Time, Token, Ttl, Value};
 use replica::FrozenState;
 use server::Secret;
@@ -42,7 +43,7 @@ fn main() -> Result<(), Failure> {
     };
     let batches = batches()?;
     let mut table = Table::new(0);
-    batches.iter().for_each(|batch| drop(table.apply(1, batch)));
+    batches.iter().for_each(|batch| drop(table.apply_batch(1, batch)));
     let mut batch = Vec::new();
     batches[0].encode(&mut batch);
     put("batch", &batch)?;
@@ -130,8 +131,8 @@ fn batches() -> Result<[Batch; 2], Failure> {
         Command::ReleaseWithCooldown { token, cooldown: ttl },
     ];
     let at = |millis, commands: Vec<Command>| {
-        let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
-        Batch { term: 1, stamp: Time::ZERO.after(Ttl::from_millis(millis)), sweep: 10, requests }
+        let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
+        Batch::new(1, Time::ZERO.after(Ttl::from_millis(millis)), 10, requests)
     };
     Ok([at(0, vec![claim("a", 1_000)?, claim("b", 60_000)?, pin, revoke]), at(2_000, upgraded)])
 }

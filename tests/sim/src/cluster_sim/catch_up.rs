@@ -6,7 +6,8 @@
 //!
 //! It runs last, so it changes none of the earlier random draws of a seed.
 
-use lease::{Claim, Command, Instance, Key, Outcome, Seq, Ttl, VALUE_BYTES_MAX, Value};
+use lease::log::Command;
+use lease::{Claim, Instance, Key, Outcome, Seq, Ttl, VALUE_BYTES_MAX, Value};
 use replica::{Answer, Handle, WaitOutcome};
 use tokio::sync::oneshot;
 

@@ -7,10 +7,12 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use api::wire::{Call, ServerFrame};
-use lease::{Batch, BatchResult, Command, EndReason, EventKind, Key, Outcome, Table, Token};
+use api::calls::{Call, ServerFrame};
+use lease::log::{Batch, Command};
+use lease::{BatchResult, EndReason, EventKind, Key, Outcome, Table, Token};
 use replica::log::LogId;
-use tenure_client::machine::{Effect, Input, LinkId};
+use tenure_client::machine::LinkId;
+use tenure_client::machine::steps::{Effect, Input};
 
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;

@@ -6,10 +6,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use api::wire::{Acquire, Call, ClientFrame};
+use api::calls::{Call, ClientFrame};
+use api::wire::Acquire;
 use openraft_rt::{AsyncRuntime as _, Select2};
 use tenure_client::Instant;
-use tenure_client::machine::{Config, Effect, Input, LinkId, Machine, OpId, Request, Response};
+use tenure_client::machine::steps::{Effect, Input, Request, Response};
+use tenure_client::machine::{Config, LinkId, Machine, OpId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::checker;
@@ -158,7 +160,7 @@ impl Client {
         }
         let (mut inputs, mut effects) = (vec![input], Vec::new());
         while let Some(input) = inputs.pop() {
-            self.machine.step(self.local(), input, &mut effects);
+            self.machine.handle(self.local(), input, &mut effects);
             for effect in std::mem::take(&mut effects) {
                 inputs.extend(self.effect(effect));
             }

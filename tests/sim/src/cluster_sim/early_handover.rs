@@ -3,7 +3,8 @@
 //! The follower hands over the places of a stopped leader at once, and is refused. It must not keep
 //! them for the term after: a waiter that has cancelled meanwhile would get its place back.
 
-use lease::{Claim, Command, DEADLINE_DEFAULT, Instance, Seq, Ttl};
+use lease::log::Command;
+use lease::{Claim, DEADLINE_DEFAULT, Instance, Seq, Ttl};
 use replica::MemberChange;
 
 use super::conditions::{expect, new_cluster, require};

@@ -86,7 +86,7 @@ impl World for SimWorld {
     fn applied(
         member: u64,
         id: LogId,
-        batch: &lease::Batch,
+        batch: &lease::log::Batch,
         applied: &lease::BatchResult,
         table: &lease::Table,
     ) {

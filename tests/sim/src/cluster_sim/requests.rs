@@ -6,8 +6,10 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-use api::wire::{Call, ClientFrame, Code, Reply};
-use lease::{Command, Ttl};
+use api::calls::{Call, ClientFrame, Reply};
+use api::wire::Code;
+use lease::Ttl;
+use lease::log::Command;
 use replica::{Answer, Handle, Proposal, Read, WaitOutcome};
 use tenure_client::machine::LinkId;
 use tokio::sync::mpsc::unbounded_channel;
@@ -176,7 +178,7 @@ fn wait_long(cluster: &Cluster, leases: &Leases, name: &str, handle: &Handle, in
     let key = workload::index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::wire::Wait { namespace, name, after: None, timeout_ms });
-    submit(leases, cluster, ClientFrame { id: 0, call }, handle, incarnation, to);
+    submit(leases, cluster, ClientFrame::new(0, call), handle, incarnation, to);
     let registered = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
         if let (Ok(_), Some(wait)) = (read, registered) {

@@ -2,8 +2,10 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use api::wire::{Code, Reply, ServerFrame};
-use tenure_client::machine::{Input, LinkId};
+use api::calls::{Reply, ServerFrame};
+use api::wire::Code;
+use tenure_client::machine::LinkId;
+use tenure_client::machine::steps::Input;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::checker;

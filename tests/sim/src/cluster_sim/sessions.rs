@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use api::wire::Code;
 use replica::{Absence, Handle, WaitId};
-use tenure_client::machine::{Input, LinkId};
+use tenure_client::machine::LinkId;
+use tenure_client::machine::steps::Input;
 
 use super::executor::{Incarnation, with_rng};
 use super::responder::{Responder, taken};

@@ -1,6 +1,7 @@
 //! Converts the replica's responses to API replies.
 
-use api::wire::{Blocked, Call, Code, Grant, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{Blocked, Code, Grant, Problem};
 use lease::{EndReason, GrantInfo, Outcome, Refusal};
 use replica::{Answer, Reading, Unavailable, WaitOutcome};
 

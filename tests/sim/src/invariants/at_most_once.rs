@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, Entity, Key, Outcome, Reason};
+use lease::log::Command;
+use lease::{Entity, Key, Outcome, Reason};
 
 use super::{CheckResult, CommittedEntry};
 use crate::front_end::parsed;

@@ -8,7 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, EventKind, Key, Outcome, RevokeWhen, Time, Token, Ttl};
+use lease::log::Command;
+use lease::{EventKind, Key, Outcome, RevokeWhen, Time, Token, Ttl};
 
 use super::{CheckResult, CommittedEntry};
 use crate::workload::PERIOD;

@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::wire::{Call, Reply};
-use lease::{Command, Outcome, Ttl};
+use api::calls::{Call, Reply};
+use lease::log::Command;
+use lease::{Outcome, Ttl};
 
 use super::exchanges::Exchange;
 use super::{CheckResult, CommittedEntry};

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use api::wire::{Call, ClientFrame, Grant, Reply, ServerFrame};
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
+use api::wire::Grant;
 use tenure_client::machine::LinkId;
 
 /// A request and its response. Times are true times.

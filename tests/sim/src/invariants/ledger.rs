@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, EventKind, Outcome, RevokeWhen, Table, Time, Token};
+use lease::log::Command;
+use lease::{EventKind, Outcome, RevokeWhen, Table, Time, Token};
 
 use super::CommittedEntry;
 

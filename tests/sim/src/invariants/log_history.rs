@@ -115,7 +115,7 @@ fn replay(log: &[Rc<Record>]) -> Table {
 
 fn apply(table: &mut Table, term: u64, content: &Content) -> BatchResult {
     match content {
-        Content::Batch(batch) => return table.apply(term, batch),
+        Content::Batch(batch) => return table.apply_batch(term, batch),
         Content::Begin { lost } => table.begin_term(term as u32, *lost),
         Content::Heartbeat | Content::Over { .. } => {}
     }

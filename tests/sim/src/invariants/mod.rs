@@ -34,9 +34,11 @@ mod ticket_order;
 mod timely_extend;
 mod tokens_rise;
 
-use api::wire::{Call, ClientFrame, ServerFrame};
-use lease::{Batch, BatchResult, Command, GrantInfo, Instance, Outcome, Request, Table, Token};
-use tenure_client::machine::{self, Effect, Input, LinkId, Response};
+use api::calls::{Call, ClientFrame, ServerFrame};
+use lease::log::{Batch, Command, Request};
+use lease::{BatchResult, GrantInfo, Instance, Outcome, Table, Token};
+use tenure_client::machine::steps::{Effect, Input, Response};
+use tenure_client::machine::{self, LinkId};
 
 use crate::clock::Rate;
 use crate::counters::Counters;
@@ -167,7 +169,7 @@ impl Invariants {
         match input {
             Input::Ask { op, ask, ends: Some(ends) } => {
                 self.call_completion.record_request(client, op.0, rate.when(ends.as_nanos()));
-                if let machine::Request::HoldAll { claim, .. } = ask {
+                if let machine::steps::Request::HoldAll { claim, .. } = ask {
                     self.no_deadlock.begins(client, instance, op.0, &claim.names, now);
                 }
             }

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use lease::{CONFIRM_MAX, Claim, Command, EventKind, Holder, Instance, Outcome, Seq};
+use lease::log::Command;
+use lease::{CONFIRM_MAX, Claim, EventKind, Holder, Instance, Outcome, Seq};
 
 use super::{CheckResult, CommittedEntry};
 

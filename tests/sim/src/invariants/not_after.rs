@@ -7,8 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::wire::Call;
-use lease::{Command, EventKind, LATE_CLAIMS_SINCE, Outcome, Refusal};
+use api::calls::Call;
+use lease::log::Command;
+use lease::{EventKind, LATE_CLAIMS_SINCE, Outcome, Refusal};
 
 use super::exchanges::Exchange;
 use super::{CheckResult, CommittedEntry, grants};

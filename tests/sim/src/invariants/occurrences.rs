@@ -17,8 +17,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use api::wire::Call;
-use lease::{Command, RevokeWhen, Ttl};
+use api::calls::Call;
+use lease::log::Command;
+use lease::{RevokeWhen, Ttl};
 
 use crate::clock::Seconds;
 use crate::counters::{Counter, Counters};

@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, GrantNext, Instance, Outcome, Token};
+use lease::log::Command;
+use lease::{GrantNext, Instance, Outcome, Token};
 
 use super::{CheckResult, CommittedEntry, Ledger};
 

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Batch, BatchResult, Table};
+use lease::log::Batch;
+use lease::{BatchResult, Table};
 use replica::log::LogId;
 
 use super::{CheckResult, same_bytes};
@@ -48,7 +49,7 @@ impl ReplicaAgreement {
     pub(crate) fn restored(&self, member: u64, index: Option<u64>, table: &Table) -> CheckResult {
         let mut made = Table::new(0);
         for entry in self.entries.range(..=index.unwrap_or(0)).map(|(_, entry)| entry) {
-            made.apply(entry.id.term, &entry.batch);
+            made.apply_batch(entry.id.term, &entry.batch);
         }
         let upto = index.unwrap_or(0);
         same_bytes(table, &made, &format!("at entry {upto}, m{member}'s restored"))

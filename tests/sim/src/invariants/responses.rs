@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::wire::Call;
+use api::calls::Call;
 
 use super::CheckResult;
 use crate::clock::Seconds;

@@ -19,9 +19,12 @@
 
 use std::collections::BTreeMap;
 
-use api::wire::{Acquire, Call, ClientFrame, Code, Reply, ServerFrame};
-use lease::{Command, EventKind, Instance, Key, Outcome};
-use tenure_client::machine::{Effect, Input, LinkId};
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
+use api::wire::{Acquire, Code};
+use lease::log::Command;
+use lease::{EventKind, Instance, Key, Outcome};
+use tenure_client::machine::LinkId;
+use tenure_client::machine::steps::{Effect, Input};
 
 use super::{CheckResult, CommittedEntry, QueueHead};
 use crate::clock::Seconds;

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Command, End, EndReason, Outcome, Refusal, Token};
+use lease::log::Command;
+use lease::{End, EndReason, Outcome, Refusal, Token};
 
 use super::{CheckResult, CommittedEntry};
 

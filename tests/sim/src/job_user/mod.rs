@@ -13,7 +13,7 @@ use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use tenure_client::machine::{Effect, Input};
+use tenure_client::machine::steps::{Effect, Input};
 
 use self::protocol::JobCall;
 pub(crate) use self::session::Output;

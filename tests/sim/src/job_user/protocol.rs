@@ -11,9 +11,10 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code, Problem};
 use lease::planted;
-use tenure_client::machine::Response;
+use tenure_client::machine::steps::Response;
 use tenure_client::{Error, Instant, Unknown};
 
 use super::session::Session;

@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
-use api::wire::Call;
-use tenure_client::machine::{Effect, Input, OpId, Request, Response};
+use api::calls::Call;
+use tenure_client::machine::OpId;
+use tenure_client::machine::steps::{Effect, Input, Request, Response};
 use tenure_client::{Error, Instant};
 
 use crate::clock::Rate;

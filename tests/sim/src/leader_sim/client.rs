@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::wire::{Call, ClientFrame, Reply};
-use tenure_client::machine::{Config, Effect, Input, LinkId, Machine, OpId, Request, Response};
+use api::calls::{Call, ClientFrame, Reply};
+use tenure_client::machine::steps::{Effect, Input, Request, Response};
+use tenure_client::machine::{Config, LinkId, Machine, OpId};
 use tenure_client::{Error, Instant};
 
 use super::{Event, World};
@@ -108,7 +109,7 @@ impl World {
         let mut effects = std::mem::take(&mut self.effects);
         while !self.clients[c].todo.is_empty() {
             let input = self.clients[c].todo.remove(0);
-            self.clients[c].machine.step(now, input, &mut effects);
+            self.clients[c].machine.handle(now, input, &mut effects);
             for effect in effects.drain(..) {
                 self.effect(c, effect);
             }
@@ -215,9 +216,7 @@ impl World {
                 }
             }
             Effect::Held { .. } | Effect::Doomed { .. } | Effect::Wake(_) => {}
-            Effect::Events { .. } | Effect::WatchOver { .. } => {
-                unreachable!("simulated clients do not watch")
-            }
+            other => unreachable!("a simulated client does not expect this: {other}"),
         }
     }
 

@@ -51,7 +51,7 @@ impl World {
             (entry.term, entry.by, entry.batch.clone())
         };
         let Some(batch) = batch else { return };
-        let applied = self.table.apply(term, &batch);
+        let applied = self.table.apply_batch(term, &batch);
         if self.tracing() {
             let (now, events) = (self.table.now(), &applied.events);
             let line = format!("entry {index} of m{by}: now {now}, {:?}, {events:?}", applied.outcomes);
@@ -269,7 +269,7 @@ impl World {
         };
         for entry in &self.log.get().entries[from..entries] {
             if let Some(batch) = &entry.batch {
-                table.apply(entry.term, batch);
+                table.apply_batch(entry.term, batch);
             }
         }
         table

@@ -1,7 +1,7 @@
 //! Injects faults: stalled or deposed leaders, a stalled log, restarts, broken connections, a slow
 //! network and paused clients.
 
-use tenure_client::machine::Input;
+use tenure_client::machine::steps::Input;
 
 use super::{Event, World};
 use crate::rng::MILLI;

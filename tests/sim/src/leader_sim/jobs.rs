@@ -1,6 +1,6 @@
 //! Runs the job users of the jobs workload. Each process is a client of its own.
 
-use tenure_client::machine::Input;
+use tenure_client::machine::steps::Input;
 
 use super::{Event, World};
 use crate::job_user::{Output, TICK_MS};

@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::{Batch, BatchResult};
+use lease::BatchResult;
+use lease::log::Batch;
 use replica::engine::{Engine, Leadership, ProposeResult};
 use replica::{ResponseFuture, SendError};
 

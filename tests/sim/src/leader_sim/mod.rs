@@ -32,9 +32,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lease::{Batch, Change, Command, NamespaceSettings, Request, Table, Time};
+use lease::log::{Batch, Command, Request};
+use lease::{Change, NamespaceSettings, Table, Time};
 use replica::SendError;
-use tenure_client::machine::{Effect, Input, LinkId};
+use tenure_client::machine::LinkId;
+use tenure_client::machine::steps::{Effect, Input};
 
 use self::client::Client;
 use self::log::Promise;
@@ -95,8 +97,8 @@ pub(crate) enum Event {
     Apply { m: usize },
     Barrier { m: usize, term: u64, index: usize, promise: Promise<bool> },
     Timeout { m: usize, id: u64 },
-    ClientRequest { c: usize, link: LinkId, m: usize, frame: Box<api::wire::ClientFrame>, sent: u64 },
-    ClientResponse { c: usize, link: LinkId, frame: Box<api::wire::ServerFrame> },
+    ClientRequest { c: usize, link: LinkId, m: usize, frame: Box<api::calls::ClientFrame>, sent: u64 },
+    ClientResponse { c: usize, link: LinkId, frame: Box<api::calls::ServerFrame> },
     Link { c: usize, input: Box<Input> },
     Disconnect { c: usize, link: LinkId, m: usize },
     Input { c: usize, input: Box<Input> },
@@ -316,8 +318,8 @@ impl World {
         let change = Change::Namespace(self.leases.namespace.clone(), Some(settings));
         let command =
             Command::Set { version: 0, changes: vec![change, Change::ClusterVersion(self.first_version)] };
-        let requests = vec![Request { not_after: None, command }];
-        table.apply(0, &Batch { term: 0, stamp: Time::ZERO, sweep: 0, requests });
+        let requests = vec![Request::new(None, command)];
+        table.apply_batch(0, &Batch::new(0, Time::ZERO, 0, requests));
         table
     }
 

@@ -1,7 +1,8 @@
 //! The simulated operator. Its commands ([`operator_commands`]) reach a member after a random
 //! delay.
 
-use lease::{Command, Ttl};
+use lease::Ttl;
+use lease::log::Command;
 use replica::TransferPolicy;
 
 use super::{Event, World};

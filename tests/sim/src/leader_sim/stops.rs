@@ -1,7 +1,8 @@
 //! Injects the events that must not reorder a queue: clean stops, leadership transfers and closed
 //! requests.
 
-use api::wire::{Code, Push, ServerFrame};
+use api::calls::ServerFrame;
+use api::wire::{Code, Push};
 use replica::Absence;
 
 use super::{Event, World};

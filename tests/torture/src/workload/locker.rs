@@ -4,6 +4,7 @@
 use std::slice;
 use std::time::Duration;
 
+use api::calls::Reply;
 use api::wire;
 use rand::RngExt;
 use tenure_client::{Acquire, Claim, Error, Grant, Guard, LeaseSet, Options, Session};
@@ -78,9 +79,9 @@ impl Locker {
         let (namespace, holder) = (NAMESPACE.to_owned(), client.clone());
         let claim = wire::ClaimAll { namespace, names, holder, ttl_ms: Some(ttl_ms), ..Default::default() };
         // `try_hold_all` would continue with acquires if its grants arrived too late.
-        let grants = match session.call(wire::Call::ClaimAll(claim), DEADLINE).await {
-            Ok(wire::Reply::Grants(grants)) => grants,
-            Ok(wire::Reply::Blocked(blocked)) => {
+        let grants = match session.execute(api::calls::Call::ClaimAll(claim), DEADLINE).await {
+            Ok(Reply::Grants(grants)) => grants,
+            Ok(Reply::Blocked(blocked)) => {
                 return recorder.fails(&ops, &answer::failed(&Error::Refused(blocked.problem)));
             }
             Ok(_) => return recorder.fails(&ops, &Answer::Unknown),
@@ -96,7 +97,7 @@ impl Locker {
             let instance = Some(session.instance());
             let release =
                 wire::Release { namespace, name, token, instance, cooldown_ms: None, deadline_ms: None };
-            let outcome = session.call(wire::Call::Release(release), DEADLINE).await;
+            let outcome = session.execute(api::calls::Call::Release(release), DEADLINE).await;
             recorder.returns(op, answer::of(&outcome, |_| Answer::Done));
         }
     }

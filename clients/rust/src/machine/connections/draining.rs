@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use super::Connection;
 use crate::Instant;
-use crate::machine::{Effect, LinkId, Machine, Timer};
+use crate::machine::steps::Effect;
+use crate::machine::{LinkId, Machine, Timer};
 
 /// How long a replaced connection stays open for outstanding responses.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::Instant;
 use crate::machine::op::Stage;
-use crate::machine::{Effect, LinkId, Machine, OpId, Timer};
+use crate::machine::steps::Effect;
+use crate::machine::{LinkId, Machine, OpId, Timer};
 
 /// A connection is pinged after this much silence.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(20);

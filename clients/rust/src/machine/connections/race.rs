@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use crate::machine::op::{Op, Stage};
-use crate::machine::{Effect, Machine, Request, Timer};
+use crate::machine::steps::{Effect, Request};
+use crate::machine::{Machine, Timer};
 use crate::{Instant, backoff};
 
 /// How long a candidate connects before the next one starts.

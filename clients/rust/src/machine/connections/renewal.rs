@@ -1,7 +1,8 @@
 //! Adapts the connections when the session has new credentials or new endpoints.
 
 use crate::Instant;
-use crate::machine::{Effect, LinkId, Machine, Timer};
+use crate::machine::steps::Effect;
+use crate::machine::{LinkId, Machine, Timer};
 
 impl Machine {
     /// Replaces the endpoints, which must include that of the current connection. The session moves

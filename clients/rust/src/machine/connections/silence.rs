@@ -19,7 +19,8 @@ use std::time::Duration;
 use super::Connection;
 use crate::Instant;
 use crate::machine::op::{Op, Stage};
-use crate::machine::{Effect, Machine, Timer};
+use crate::machine::steps::Effect;
+use crate::machine::{Machine, Timer};
 
 const TICK: Duration = Duration::from_millis(500);
 /// After this many ticks without a pong, the member counts as silent.

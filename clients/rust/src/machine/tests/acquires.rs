@@ -1,9 +1,11 @@
 //! Acquires: waiting across reconnects, confirmation and cancellation.
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, ServerFrame};
+use api::wire::{self, Code};
 
 use super::rig::*;
-use crate::machine::{End, Input, OpId};
+use crate::machine::steps::Input;
+use crate::machine::{End, OpId};
 use crate::{Error, Unavailable};
 
 fn number(call: &Call) -> (Option<u64>, Option<u64>) {
@@ -137,7 +139,7 @@ fn grant_on_the_draining_connection_counts() {
     let op = rig.ask(acquire(None), 3_600_000);
     let (old, old_frame, _) = rig.sent_one();
     let going = wire::Going { why: "draining".to_owned(), reconnect_after_ms: 100 };
-    let frame = wire::ServerFrame::push(wire::Push::Going(going));
+    let frame = ServerFrame::push(wire::Push::Going(going));
     rig.input(Input::Answer { link: crate::machine::LinkId(old), frame });
     rig.at(100).reopen();
     let (new, new_frame, call) = rig.sent_one();

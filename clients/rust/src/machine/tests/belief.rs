@@ -1,10 +1,12 @@
 //! How long belief lasts, and what ends it.
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, Reply};
+use api::wire::Code;
 
 use super::rig::*;
 use crate::Instant;
-use crate::machine::{Effect, End, Input, LinkId, Response};
+use crate::machine::steps::{Effect, Input, Response};
+use crate::machine::{End, LinkId};
 
 fn keep(token: u64) -> Input {
     Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token, instance: None }
@@ -160,9 +162,9 @@ fn auto_extend_confirms_immediately() {
     let mut rig = Rig::connected(1);
     rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
-    let wire::Reply::Granted(mut grant) = granted(5, 12_000) else { panic!() };
+    let Reply::Granted(mut grant) = granted(5, 12_000) else { panic!() };
     grant.confirmed = false;
-    rig.at(10).answer(link, frame, wire::Reply::Granted(grant));
+    rig.at(10).answer(link, frame, Reply::Granted(grant));
     assert!(!rig.is_held());
     rig.input(keep(5));
     let (link, frame, _) = rig.sent_one();
@@ -241,11 +243,11 @@ fn ending() -> (Rig, (u64, u64)) {
 #[test]
 fn revoked_grant_ends_at_safe_until_with_the_reason() {
     let (mut rig, (link, frame)) = ending();
-    let wire::Reply::Lease(mut seen) = lease(Some((5, "h"))) else { panic!() };
+    let Reply::Lease(mut seen) = lease(Some((5, "h"))) else { panic!() };
     if let Some(held) = &mut seen.held {
         held.ending = Some("drill".to_owned());
     }
-    rig.answer(link, frame, wire::Reply::Lease(seen));
+    rig.answer(link, frame, Reply::Lease(seen));
     let why = End::Revoked(Some("drill".to_owned()));
     assert!(rig.saw(&Effect::Doomed { token: 5, why: why.clone() }));
     assert!(rig.at(11_761).is_held() && rig.sent().is_empty(), "it is not extended any more");

@@ -1,9 +1,11 @@
 //! Claims: sequence numbers, retries and unknown outcomes.
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code};
 
 use super::rig::*;
-use crate::machine::{Input, OpId, Response};
+use crate::machine::OpId;
+use crate::machine::steps::{Input, Response};
 use crate::{Error, Unavailable};
 
 fn number(call: &Call) -> (Option<u64>, Option<u64>) {
@@ -38,7 +40,7 @@ fn refusal_of_the_only_attempt_is_definite() {
 
 // The claim that was sent on two connections: the first attempt unanswered, the second answered
 // with `reply`.
-fn repeated(reply: wire::Reply) -> (Rig, OpId, u64, u64) {
+fn repeated(reply: Reply) -> (Rig, OpId, u64, u64) {
     let mut rig = Rig::connected(2);
     let op = rig.ask(claim(12_000), 8_000);
     let (first_link, first_frame, _) = rig.sent_one();

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code, Problem};
 
 use crate::Instant;
 

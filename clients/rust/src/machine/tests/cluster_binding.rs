@@ -1,10 +1,11 @@
 //! A session stays with one cluster, or with a recovered cluster that continues it.
 
-use api::wire::Call;
+use api::calls::Call;
 
 use super::rig::*;
 use crate::Unavailable;
-use crate::machine::{Effect, ForeignEndpoint, LinkId};
+use crate::machine::steps::Effect;
+use crate::machine::{ForeignEndpoint, LinkId};
 
 /// A session of cluster A with a waiting acquire. It has lost its connection, and the next one has
 /// just opened.
@@ -55,7 +56,7 @@ fn foreign_member_is_reported_once_and_not_used() {
         now += 250;
         rig.at(now);
         for (link, endpoint) in rig.opens() {
-            rig.input(crate::machine::Input::Opened { link });
+            rig.input(crate::machine::steps::Input::Opened { link });
             rig.welcome(if endpoint == 1 { "B" } else { "A" }, &[]);
         }
         assert!(now < 60_000, "the session must reconnect to its own cluster");

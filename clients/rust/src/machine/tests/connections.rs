@@ -1,9 +1,11 @@
 //! Endpoint selection, failover and connection errors.
 
-use api::wire::{self, Code, Going, Push, ServerFrame};
+use api::calls::{Call, ServerFrame};
+use api::wire::{self, Code, Going, Push};
 
 use super::rig::*;
-use crate::machine::{Effect, Input, LinkId};
+use crate::machine::LinkId;
+use crate::machine::steps::{Effect, Input};
 use crate::{Error, Unavailable};
 
 #[test]
@@ -186,9 +188,9 @@ fn close_makes_only_sent_writes_unknown() {
     let left = rig.ask(claim(12_000), 5_000);
     let read = rig.ask(wait(), 5_000);
     rig.lose(1);
-    let wire::Call::Claim(mut other) = claim(12_000) else { panic!() };
+    let Call::Claim(mut other) = claim(12_000) else { panic!() };
     other.name = "b".to_owned();
-    let never_left = rig.ask(wire::Call::Claim(other), 5_000);
+    let never_left = rig.ask(Call::Claim(other), 5_000);
     rig.input(Input::Close);
     assert!(rig.is_unknown(left));
     assert_eq!(rig.unavailable(read), Unavailable::Closed);

@@ -1,9 +1,10 @@
 //! A release with a cooldown, and the cleanup after it fails.
 
-use api::wire::{self, Call, Code, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code};
 
 use super::rig::*;
-use crate::machine::Input;
+use crate::machine::steps::Input;
 
 /// The cooldown of the session's own release, after the caller's release got `reply`.
 fn cooldown_of_cleanup(reply: Reply) -> Option<u64> {

@@ -1,10 +1,12 @@
 //! Direct acquires of a pool, whose slots can arrive confirmed.
 
+use api::calls::{Call, Reply};
 use api::rules::DIRECT_SINCE;
-use api::wire::{self, Call, Code, Reply};
+use api::wire::{self, Code};
 
 use super::rig::*;
-use crate::machine::{Input, OpId};
+use crate::machine::OpId;
+use crate::machine::steps::Input;
 
 fn asking(version: u32) -> (Rig, OpId) {
     let mut rig = Rig::connected(1);

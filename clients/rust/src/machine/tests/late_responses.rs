@@ -1,9 +1,11 @@
 //! Responses that arrive after their call has ended.
 
-use api::wire::{self, Call, Code, Reply};
+use api::calls::{Call, Reply, ServerFrame};
+use api::wire::{self, Code};
 
 use super::rig::*;
-use crate::machine::{Effect, End, Input, LinkId};
+use crate::machine::steps::{Effect, Input};
+use crate::machine::{End, LinkId};
 
 /// Sends a call that stalls on link 1, and lets it fail over at 2 s. Returns the stalled frame.
 fn stall(rig: &mut Rig, call: Call) -> u64 {
@@ -84,7 +86,7 @@ fn cancelled_acquire_frees_its_link_and_its_lease() {
     rig.input(Input::Abandon { op });
     assert!(matches!(rig.at(1_000).respond(Reply::Cancelled), Call::Cancel(_)));
     let going = wire::Going { why: "draining".to_owned(), reconnect_after_ms: 0 };
-    rig.input(Input::Answer { link: LinkId(1), frame: wire::ServerFrame::push(wire::Push::Going(going)) });
+    rig.input(Input::Answer { link: LinkId(1), frame: ServerFrame::push(wire::Push::Going(going)) });
     rig.reopen();
     assert!(rig.saw(&Effect::Close { link: LinkId(1) }));
     assert_eq!(rig.at(7_499).sent(), [], "the member may have claimed until the cancel arrived");

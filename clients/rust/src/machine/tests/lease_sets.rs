@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code, Problem};
 
 use super::rig::*;
 use crate::Error;
-use crate::machine::{Input, OpId, Request, Response};
+use crate::machine::OpId;
+use crate::machine::steps::{Input, Request, Response};
 
 fn hold_all(rig: &mut Rig, names: &[&str], timeout_ms: u64) -> OpId {
     let timeout = Some(Duration::from_millis(timeout_ms));

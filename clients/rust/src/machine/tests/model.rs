@@ -12,14 +12,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, Problem, Reply, ServerFrame};
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
+use api::wire::{self, Code, Problem};
 use proptest::prelude::*;
 
 use super::cluster::{Cluster, RIVAL};
 use super::rig::INSTANCE;
 use crate::backoff::Rng;
 use crate::machine::part::{Part, parts};
-use crate::machine::{Config, Effect, End, Input, Instance, LinkId, Machine, OpId, Response};
+use crate::machine::steps::{Effect, Input, Response};
+use crate::machine::{Config, End, Instance, LinkId, Machine, OpId};
 use crate::{Error, Instant};
 use waiters::Waiter;
 
@@ -46,12 +48,12 @@ enum Event {
     /// A frame reaches the member.
     Arrives {
         link: LinkId,
-        frame: wire::ClientFrame,
+        frame: ClientFrame,
     },
     /// The cluster decides it.
     Decided {
         link: LinkId,
-        frame: wire::ClientFrame,
+        frame: ClientFrame,
         not_after: Instant,
     },
     Answered {
@@ -201,7 +203,7 @@ impl World {
 
     fn input(&mut self, input: Input) {
         let mut effects = Vec::new();
-        self.machine.step(self.now, input, &mut effects);
+        self.machine.handle(self.now, input, &mut effects);
         for effect in effects {
             self.effect(effect);
         }
@@ -287,7 +289,7 @@ impl World {
         }
     }
 
-    fn arrives(&mut self, link: LinkId, frame: wire::ClientFrame) {
+    fn arrives(&mut self, link: LinkId, frame: ClientFrame) {
         if let Call::Cancel(cancel) = &frame.call {
             self.soon(20, Event::Gone { link, frame: Some(cancel.id) });
             return;
@@ -310,7 +312,7 @@ impl World {
         self.soon(slow, Event::Decided { link, frame, not_after });
     }
 
-    fn decided(&mut self, link: LinkId, frame: wire::ClientFrame, not_after: Instant) {
+    fn decided(&mut self, link: LinkId, frame: ClientFrame, not_after: Instant) {
         let forgetful = self.one_in(3);
         let (reply, applied) = self.cluster.decide(self.now, not_after, &frame.call, forgetful);
         if let (Call::Acquire(acquire), true) = (&frame.call, is_held(&reply)) {

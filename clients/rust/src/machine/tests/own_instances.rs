@@ -1,9 +1,10 @@
 //! Acquires that have an instance of their own, so that the tasks of one session queue.
 
-use api::wire::Call;
+use api::calls::Call;
 
 use super::rig::*;
-use crate::machine::{Input, OpId};
+use crate::machine::OpId;
+use crate::machine::steps::Input;
 
 fn ask_queued(rig: &mut Rig, value: Option<&str>) -> OpId {
     let Call::Acquire(mut acquire) = acquire(value) else { panic!() };

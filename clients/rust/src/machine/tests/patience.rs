@@ -1,9 +1,10 @@
 //! Which extends may wait for others.
 
-use api::wire::{Call, Code};
+use api::calls::Call;
+use api::wire::Code;
 
 use super::rig::*;
-use crate::machine::Input;
+use crate::machine::steps::Input;
 
 /// A session that keeps a lease of 12 s alive. Its first extend is due at 4 s.
 fn keeping(is_offered: bool) -> Rig {
@@ -54,6 +55,6 @@ fn explicit_extend_is_not_patient() {
 fn keep_alive_close_to_its_deadline_is_not_patient() {
     let mut rig = keeping(true);
     // The process was paused, and so sends its first attempt late.
-    rig.machine.step(crate::Instant::from_millis(6_000), Input::Wake, &mut rig.seen);
+    rig.machine.handle(crate::Instant::from_millis(6_000), Input::Wake, &mut rig.seen);
     assert_eq!(patience_ms(rig.sent_one().2), None);
 }

@@ -1,9 +1,11 @@
 //! Acquires from a pool: their instances, confirmation and cleanup.
 
-use api::wire::{self, Call, Code, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code};
 
 use super::rig::*;
-use crate::machine::{Effect, Input, Instance, LinkId, OpId, Response};
+use crate::machine::steps::{Effect, Input, Response};
+use crate::machine::{Instance, LinkId, OpId};
 
 /// The instance of a session's first slot.
 const FIRST: Option<u64> = Some(INSTANCE + 1);

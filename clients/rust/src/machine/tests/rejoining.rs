@@ -1,9 +1,11 @@
 //! An interrupted acquire returns while the cluster still keeps its place in the queue.
 
-use api::wire::{Call, Code, ServerFrame};
+use api::calls::{Call, ServerFrame};
+use api::wire::Code;
 
 use super::rig::*;
-use crate::machine::{Input, LinkId};
+use crate::machine::LinkId;
+use crate::machine::steps::Input;
 
 /// Takes the only frame that was sent, which must repeat the first acquire. Returns its id.
 fn repeated(rig: &mut Rig) -> u64 {

@@ -1,14 +1,16 @@
 //! Retried releases and extends, and what the history in a response proves about them.
 
+use api::calls::{Call, Reply};
 use api::wire::{self, Code};
 
 use super::rig::*;
 use crate::Error;
-use crate::machine::{Input, OpId, Response};
+use crate::machine::OpId;
+use crate::machine::steps::{Input, Response};
 
 // Holds token 5 and sends `call` at 1 s. The retry at 3 s on another endpoint gets `reply` at 3.01
 // s.
-fn repeated(call: wire::Call, reply: wire::Reply) -> (Rig, OpId) {
+fn repeated(call: Call, reply: Reply) -> (Rig, OpId) {
     let mut rig = Rig::connected(2);
     rig.won(5);
     let op = rig.at(1_000).ask(call, 8_000);
@@ -75,10 +77,10 @@ fn unanswered_claim_is_checked_after_an_early_release() {
     rig.answer(link, frame, released(5));
     assert!(rig.at(9_499).sent().is_empty(), "the first attempt may still win until 9.5 s");
     let (link, frame, call) = rig.at(9_500).sent_one();
-    assert!(matches!(call, wire::Call::Get(_)));
+    assert!(matches!(call, Call::Get(_)));
     rig.answer(link, frame, lease(Some((6, "h"))));
     let (_, _, call) = rig.sent_one();
-    assert!(matches!(call, wire::Call::Release(release) if release.token == 6));
+    assert!(matches!(call, Call::Release(release) if release.token == 6));
 }
 
 #[test]
@@ -104,10 +106,10 @@ fn unknown_release_is_checked_and_repeated() {
     rig.sent_one();
     assert!(rig.at(1_000).is_unknown(op));
     let (link, frame, call) = rig.sent_one();
-    assert!(matches!(call, wire::Call::Get(_)));
+    assert!(matches!(call, Call::Get(_)));
     rig.answer(link, frame, lease(Some((5, "h"))));
     let (link, frame, call) = rig.sent_one();
-    assert!(matches!(call, wire::Call::Release(release) if release.token == 5));
+    assert!(matches!(call, Call::Release(release) if release.token == 5));
     rig.answer(link, frame, released(5));
     assert!(rig.at(60_000).sent().is_empty());
 }
@@ -116,13 +118,13 @@ fn unknown_release_is_checked_and_repeated() {
 fn bulk_returns_one_outcome_per_step() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    let wire::Call::Release(mut other) = release(9) else { panic!() };
+    let Call::Release(mut other) = release(9) else { panic!() };
     other.name = "b".to_owned();
-    let wire::Call::Extend(first) = extend(5) else { panic!() };
+    let Call::Extend(first) = extend(5) else { panic!() };
     let steps = vec![wire::Step::Extend(first), wire::Step::Release(other)];
-    let op = rig.ask(wire::Call::Bulk(steps), 5_000);
+    let op = rig.ask(Call::Bulk(steps), 5_000);
     let (link, frame, _) = rig.sent_one();
-    rig.at(1_000).answer(link, frame, wire::Reply::Bulk(vec![granted(5, 12_000), no(Code::Lost)]));
+    rig.at(1_000).answer(link, frame, Reply::Bulk(vec![granted(5, 12_000), no(Code::Lost)]));
     let Some(Ok(Response::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
     assert!(matches!(parts[0], Ok(Response::Granted { .. })) && matches!(parts[1], Err(Error::Refused(_))));
     assert!(rig.is_held());
@@ -130,30 +132,30 @@ fn bulk_returns_one_outcome_per_step() {
 
 #[test]
 fn refused_step_of_a_retried_bulk_is_unknown() {
-    let wire::Call::Release(step) = release(5) else { panic!() };
-    let call = wire::Call::Bulk(vec![wire::Step::Release(step)]);
-    let (rig, op) = repeated(call, wire::Reply::Bulk(vec![no(Code::Lost)]));
+    let Call::Release(step) = release(5) else { panic!() };
+    let call = Call::Bulk(vec![wire::Step::Release(step)]);
+    let (rig, op) = repeated(call, Reply::Bulk(vec![no(Code::Lost)]));
     let Some(Ok(Response::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
     assert!(matches!(parts[0], Err(Error::Unknown(_))));
 }
 
 #[test]
 fn retried_bulk_claim_of_a_released_token_is_unknown() {
-    let wire::Call::Claim(step) = claim(12_000) else { panic!() };
+    let Call::Claim(step) = claim(12_000) else { panic!() };
     for others in [false, true] {
         let mut rig = Rig::connected(2);
         rig.won(5);
         rig.ask(release(5), 20_000);
         rig.sent_one();
-        let op = rig.ask(wire::Call::Bulk(vec![wire::Step::Claim(step.clone())]), 8_000);
+        let op = rig.ask(Call::Bulk(vec![wire::Step::Claim(step.clone())]), 8_000);
         let (mut link, mut frame, _) = rig.sent_one();
         if others {
             let opened = rig.at(2_000).opens().last().map(|(link, _)| *link);
             rig.input(Input::Opened { link: opened.unwrap_or_else(|| panic!("no other link")) });
-            let sent = rig.sent().into_iter().find(|(_, _, call)| matches!(call, wire::Call::Bulk(_)));
+            let sent = rig.sent().into_iter().find(|(_, _, call)| matches!(call, Call::Bulk(_)));
             (link, frame, _) = sent.unwrap_or_else(|| panic!("no repeat"));
         }
-        rig.answer(link, frame, wire::Reply::Bulk(vec![granted(5, 12_000)]));
+        rig.answer(link, frame, Reply::Bulk(vec![granted(5, 12_000)]));
         let Some(Ok(Response::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
         assert_eq!(matches!(parts[0], Err(Error::Unknown(_))), others);
         assert!(!rig.is_held());

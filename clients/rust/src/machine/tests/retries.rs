@@ -1,10 +1,12 @@
 //! Attempt timeouts, backoff, and retries of reads.
 
-use api::wire::{self, Call, Code};
+use api::calls::{Call, Reply};
+use api::wire::{self, Code};
 
 use super::rig::*;
 use crate::Unavailable;
-use crate::machine::{Effect, Input, LinkId};
+use crate::machine::LinkId;
+use crate::machine::steps::{Effect, Input};
 
 #[test]
 fn attempt_fails_over_after_a_sixth_of_the_ttl_or_2_s() {
@@ -177,7 +179,7 @@ fn wait_survives_a_reconnect() {
     rig.input(Input::Opened { link });
     let (on, frame, call) = rig.sent_one();
     assert!(matches!(call, Call::Wait(wait) if wait.after == Some(3)));
-    rig.answer(on, frame, wire::Reply::Free(wire::Free { revision: 4 }));
+    rig.answer(on, frame, Reply::Free(wire::Free { revision: 4 }));
     assert!(rig.result(op).is_some_and(|result| result.is_ok()));
 }
 

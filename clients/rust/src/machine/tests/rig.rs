@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call, Code, End as ApiEnd, Problem, Reply, ServerFrame};
+use api::calls::{Call, Reply, ServerFrame};
+use api::wire::{self, Code, End as ApiEnd, Problem};
 
-use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
+use crate::machine::steps::{Effect, Input, Request, Response};
+use crate::machine::{Config, End, LinkId, Machine, OpId};
 use crate::{Error, Instant, Unavailable};
 
 pub(super) const INSTANCE: u64 = 77;
@@ -90,7 +92,7 @@ impl Rig {
     }
 
     pub(super) fn input(&mut self, input: Input) {
-        self.machine.step(self.now, input, &mut self.seen);
+        self.machine.handle(self.now, input, &mut self.seen);
     }
 
     pub(super) fn ask(&mut self, call: Call, within_ms: u64) -> OpId {

@@ -1,10 +1,12 @@
 //! Silent members and endpoints.
 
-use api::wire::{Call, Code};
+use api::calls::Call;
+use api::wire::Code;
 
 use super::rig::*;
 use crate::Instant;
-use crate::machine::{Effect, Input, LinkId, Request};
+use crate::machine::LinkId;
+use crate::machine::steps::{Effect, Input, Request};
 
 const FIRST: LinkId = LinkId(1);
 

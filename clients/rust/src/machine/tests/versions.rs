@@ -1,10 +1,12 @@
 //! A running session learns of a higher cluster version.
 
+use api::calls::{Call, Reply};
 use api::rules::CLUSTER_VERSION_KNOWN;
-use api::wire::{self, Call, Reply};
+use api::wire;
 
 use super::rig::*;
-use crate::machine::{Input, LinkId};
+use crate::machine::LinkId;
+use crate::machine::steps::Input;
 
 fn welcome(rig: &mut Rig, version: u32) {
     let welcome =

@@ -1,9 +1,11 @@
 //! Watches deliver each event once and in order, across reconnects.
 
-use api::wire::{Call, Code, Reply};
+use api::calls::{Call, Reply};
+use api::wire::Code;
 
 use super::rig::*;
-use crate::machine::{Input, OpId, Response};
+use crate::machine::OpId;
+use crate::machine::steps::{Input, Response};
 use crate::{Error, Unavailable};
 
 fn watching(revision: u64) -> Reply {

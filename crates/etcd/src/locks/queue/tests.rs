@@ -1,5 +1,6 @@
 use lease::keys::{KeyError, PutLease, Txn};
-use lease::{Batch, Command, KEYS_SINCE, Namespace, Outcome, Refusal, Request, Table, Time};
+use lease::log::{Batch, Command, Request};
+use lease::{KEYS_SINCE, Namespace, Outcome, Refusal, Table, Time};
 
 use super::*;
 use crate::call::tests::{OVERLOADED, call, decided};
@@ -15,8 +16,8 @@ impl Queue {
     }
 
     fn apply(&mut self, command: Command) {
-        let requests = vec![Request { not_after: None, command }];
-        self.0.apply(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
+        let requests = vec![Request::new(None, command)];
+        self.0.apply_batch(1, &Batch::new(1, Time::ZERO, 0, requests));
     }
 
     fn entries(&self) -> Vec<Arc<Entry>> {

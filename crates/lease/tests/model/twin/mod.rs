@@ -11,6 +11,7 @@ mod reclaim;
 use std::collections::BTreeMap;
 
 use lease::keys::{KeyError, TxnResponse};
+use lease::log::{Batch, Command};
 use lease::*;
 
 use self::keyspace::Keyspace;
@@ -286,6 +287,7 @@ impl Twin {
             Command::Reclaim(unused) => self.reclaim(unused),
             Command::Txn(txn) => self.txn(txn),
             Command::Initialize { cluster_version } => self.initialize(*cluster_version),
+            other => unreachable!("the twin lacks {other:?}"),
         }
     }
 

@@ -1,10 +1,11 @@
 use lease::{Claim, Holder, Instance, Name, Namespace, SWEEP_MAX, Seq, Successor, Token, Ttl};
 
 use super::*;
+use crate::batching::command_size::SCANS_MAX;
 
 fn pending(command: Command, due: u64) -> PendingCommand {
     PendingCommand {
-        request: Request { not_after: None, command },
+        request: Request::new(None, command),
         expected_grant: None,
         transfer_policy: TransferPolicy::Wait,
         credential: None,

@@ -234,7 +234,7 @@ fn deposed_leader_rejects_a_forwarded_claim_that_was_not_appended() {
     let mut rig = Rig::leading();
     let (slots, answers) = crate::batching::frame_answers::answer_slots(1);
     let forwarded = crate::peer::peer_messages::ForwardedCommand {
-        request: Request { not_after: None, command: Command::Claim(claim()) },
+        request: Request::new(None, Command::Claim(claim())),
         expected_grant: None,
         transfer_policy: TransferPolicy::Wait,
         credential: None,

@@ -1,6 +1,7 @@
+use lease::log::Command;
 use lease::{
-    Command, GrantInfo, Holder, Instance, Namespace, Outcome, POOL_SLOTS_MAX, Refusal, Revision, Seq, Time,
-    Token, Value,
+    GrantInfo, Holder, Instance, Namespace, Outcome, POOL_SLOTS_MAX, Refusal, Revision, Seq, Time, Token,
+    Value,
 };
 
 use super::*;
@@ -32,7 +33,7 @@ fn place(pool: Option<PoolRequest>, absence: Absence) -> Place {
 pub(crate) fn requests() -> Vec<PeerRequest> {
     let extend = Command::Extend { token: Token::from_u64(9), ttl: Ttl::from_millis(1) };
     let forwarded = |command, expected_grant, transfer_policy| ForwardedCommand {
-        request: Request { not_after: Some(Time::from_nanos(1)), command },
+        request: Request::new(Some(Time::from_nanos(1)), command),
         expected_grant,
         transfer_policy,
         credential: (transfer_policy == TransferPolicy::Claim).then_some(CREDENTIAL),
@@ -220,9 +221,9 @@ fn waiter_must_join_with_a_claim() {
     });
     let mut bytes = request_bytes(&message);
     let mut request = Vec::new();
-    Request { not_after: None, command: Command::Claim(claim()) }.encode(&mut request);
+    Request::new(None, Command::Claim(claim())).encode(&mut request);
     let mut other = Vec::new();
-    Request { not_after: None, command: Command::Release { token: Token::from_u64(1) } }.encode(&mut other);
+    Request::new(None, Command::Release { token: Token::from_u64(1) }).encode(&mut other);
     bytes.truncate(bytes.len() - request.len() - 4);
     put_sized(&mut bytes, |to| to.extend_from_slice(&other));
     assert_eq!(read(&bytes, PeerRequest::read), None);
@@ -254,7 +255,7 @@ fn non_canonical_encodings_are_rejected() {
     bytes.truncate(bytes.len() - 9);
     bytes.extend([1, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
     let command = Command::Claim(claim());
-    put_sized(&mut bytes, |to| Request { not_after: Some(Time::from_nanos(1)), command }.encode(to));
+    put_sized(&mut bytes, |to| Request::new(Some(Time::from_nanos(1)), command).encode(to));
     assert_eq!(read(&bytes, PeerRequest::read), None);
     // A set is strictly ascending.
     for (second, is_right) in [(4, true), (3, false), (2, false)] {

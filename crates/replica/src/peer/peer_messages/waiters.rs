@@ -1,6 +1,7 @@
 //! The encoding of the changes and updates of waiter sync, as drawn in the parent module.
 
-use lease::{Command, DecodeError, POOL_SLOTS_MAX, Request};
+use lease::log::{Command, Request};
+use lease::{DecodeError, POOL_SLOTS_MAX};
 
 use super::answers::{answer, put_answer};
 use super::{WaiterChange, WaiterUpdate, credential, places, put_credential};
@@ -20,7 +21,7 @@ pub(super) fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
             put_u64(*id, to);
             put_credential(*credential, to);
             put_option(ticket.as_ref(), to, put_ticket);
-            let request = Request { not_after: None, command: Command::Claim(claim.clone()) };
+            let request = Request::new(None, Command::Claim(claim.clone()));
             put_sized(to, |to| request.encode(to));
             if let Some(pool) = pool {
                 put_u32(pool.slots as usize, to);
@@ -49,7 +50,7 @@ pub(super) fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError>
             let ticket = option(from, ticket)?;
             let length = from.u32()? as usize;
             match Request::decode(from.take(length)?)? {
-                Request { not_after: None, command: Command::Claim(claim) } => {
+                Request { not_after: None, command: Command::Claim(claim), .. } => {
                     let pool = matches!(kind, 4 | 68).then(|| pool_request(from)).transpose()?;
                     WaiterChange::Joins { id, claim, pool, ticket, credential, is_direct }
                 }

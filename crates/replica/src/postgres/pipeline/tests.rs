@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
-use lease::{Batch, Time};
+use lease::Time;
+use lease::log::Batch;
 
 use super::*;
 
@@ -14,7 +15,7 @@ fn at(millis: u64) -> Mono {
 
 /// A pipeline after entry 10, and requests with `count` different batches.
 fn with_batches(count: u64) -> (Pipeline, Requests) {
-    let batch = |n| Arc::new(Batch { term: 3, stamp: Time::from_nanos(n), sweep: 0, requests: Vec::new() });
+    let batch = |n| Arc::new(Batch::new(3, Time::from_nanos(n), 0, Vec::new()));
     let batches = (0..count).map(|n| (batch(n), oneshot::channel().0)).collect();
     (Pipeline::new(id(10), DatabaseIdentity::default(), at(0)), Requests { batches, ..Requests::default() })
 }

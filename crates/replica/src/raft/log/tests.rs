@@ -1,7 +1,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::FutureExt as _;
-use lease::{Batch, Command, Request, Time, Token};
+use lease::log::{Batch, Command, Request};
+use lease::{Time, Token};
 use openraft::EntryPayload;
 use openraft::storage::RaftLogStorageExt as _;
 use openraft_rt_tokio::TokioRuntime;
@@ -80,9 +81,8 @@ async fn log_without_a_conflict_is_kept() {
 /// Entries of equal size and different contents, with `commands` commands each.
 fn entries(term: u64, indexes: Range<u64>, commands: usize) -> Vec<Entry> {
     let entry = |index| {
-        let request =
-            Request { not_after: None, command: Command::Release { token: Token::from_u64(index) } };
-        let batch = Batch { term, stamp: Time::ZERO, sweep: 0, requests: vec![request; commands] };
+        let request = Request::new(None, Command::Release { token: Token::from_u64(index) });
+        let batch = Batch::new(term, Time::ZERO, 0, vec![request; commands]);
         Entry { log_id: id(term, index), payload: EntryPayload::Normal(Data(Arc::new(batch))) }
     };
     indexes.map(entry).collect()

@@ -13,26 +13,8 @@ use crate::protocols::reply::{problem, problem_as};
 /// ignored.
 pub(super) async fn no_query(request: Request, next: Next) -> Response {
     let uri = request.uri();
-    let takes_one = matches!(
-        uri.path(),
-        "/v1/leases"
-            | "/v1/count"
-            | "/v1/wait"
-            | "/v1/history"
-            | "/v1/check"
-            | "/v1/watch"
-            | "/v1/queue"
-            | "/v1/queues"
-            | "/v1/search"
-            | "/v1/jobs"
-            | "/v1/schedule"
-            | "/v1/hello"
-    );
-    let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());
-    let takes_one = takes_one || matches!(introspects, "/leases" | "/leases/revoke");
     // Listing members takes a query; changing them does not.
-    let takes_one = takes_one || (uri.path() == "/v1/members" && request.method() == Method::GET);
-    let takes_one = takes_one || uri.path().starts_with("/v1/leases/");
+    let takes_one = uri.path() == "/v1/members" && request.method() == Method::GET;
     match uri.query().filter(|query| !takes_one && !query.is_empty()) {
         None => next.run(request).await,
         Some(query) => {

@@ -1,6 +1,7 @@
 //! The HTTP form of a session's `hello`.
 
-use api::wire::{Call, ErrorBody, Hello, Welcome};
+use api::calls::Call;
+use api::wire::{ErrorBody, Hello, Welcome};
 use axum::http::Uri;
 use axum::response::Response;
 use serde::Deserialize;

@@ -1,7 +1,8 @@
 //! HTTP handlers for queues, the search, the namespaces in use, and the caller's identity.
 
+use api::calls::Call;
 use api::wire::{
-    Call, CallerIdentity, Contention, ErrorBody, GetQueue, LeaseQueue, ListQueues, NamespacesInUse, Search,
+    CallerIdentity, Contention, ErrorBody, GetQueue, LeaseQueue, ListQueues, NamespacesInUse, Search,
     SearchPage,
 };
 use axum::http::Uri;

@@ -7,8 +7,9 @@
 
 use std::convert::Infallible;
 
+use api::calls::{Call, Reply};
 use api::is_model_uuid;
-use api::wire::{Call, Code, Get, Problem, Reply};
+use api::wire::{Code, Get, Problem};
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};

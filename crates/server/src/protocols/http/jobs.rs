@@ -1,6 +1,7 @@
 //! HTTP handlers for the reports of jobs.
 
-use api::wire::{Call, ErrorBody, ForgetJob, GetSchedule, JobPage, ListJobs, Report, SchedulePlan};
+use api::calls::Call;
+use api::wire::{ErrorBody, ForgetJob, GetSchedule, JobPage, ListJobs, Report, SchedulePlan};
 use axum::http::Uri;
 use axum::response::Response;
 

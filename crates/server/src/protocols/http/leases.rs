@@ -1,7 +1,8 @@
 //! The handlers of calls on leases.
 
+use api::calls::Call;
 use api::wire::{
-    Acquire, AnyClaim, Call, Check, Checked, Code, Count, Counted, Ends, ErrorBody, Extend, Free, Get, Grant,
+    Acquire, AnyClaim, Check, Checked, Code, Count, Counted, Ends, ErrorBody, Extend, Free, Get, Grant,
     Grants, History, Lease, List, Page, Pin, Problem, Release, Released, Revoke, Transfer, Unpin, Wait,
 };
 use axum::extract::rejection::PathRejection;

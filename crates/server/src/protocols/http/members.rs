@@ -1,6 +1,7 @@
 //! HTTP handlers for cluster membership.
 
-use api::wire::{Call, ChangeMembers, ErrorBody, Members, Upgrade, Upgraded};
+use api::calls::Call;
+use api::wire::{ChangeMembers, ErrorBody, Members, Upgrade, Upgraded};
 use axum::http::Uri;
 use axum::response::Response;
 

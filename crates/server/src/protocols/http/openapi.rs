@@ -10,7 +10,7 @@ mod schemas;
 
 use std::sync::LazyLock;
 
-use api::wire::{ClientFrame, ServerFrame};
+use api::calls::{ClientFrame, ServerFrame};
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;

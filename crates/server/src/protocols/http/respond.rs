@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, Code, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{Code, Problem};
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::Uri;

@@ -1,6 +1,7 @@
 //! HTTP handlers for client tokens and namespace settings.
 
-use api::wire::{Call, ChangeNamespaces, ChangeTokens, ErrorBody, Namespaces, Tokens};
+use api::calls::Call;
+use api::wire::{ChangeNamespaces, ChangeTokens, ErrorBody, Namespaces, Tokens};
 use axum::response::Response;
 
 use super::body::Body;

@@ -99,7 +99,7 @@ async fn begin(
     match tokio::time::timeout(BEGINS_WITHIN, begun).await {
         Ok(Ok(CallResult::Watching(Ok(_)))) => {}
         Ok(Ok(done)) => match done.reply(&mut rand::random) {
-            api::wire::Reply::Error(error) => return Err(error),
+            api::calls::Reply::Error(error) => return Err(error),
             _ => return Err(unanswered(false)),
         },
         Ok(Err(_)) | Err(_) => return Err(unanswered(false)),

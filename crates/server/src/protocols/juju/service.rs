@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use api::wire::{Call, Code, Problem, Reply, Wait};
+use api::calls::{Call, Reply};
+use api::wire::{Code, Problem, Wait};
 use futures_util::FutureExt as _;
 use futures_util::task::AtomicWaker;
 use juju::apiserver::{self, Change, LoginError};

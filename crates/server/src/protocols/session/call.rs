@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::wire::{Call, Cancel, ClientFrame, Code, Problem, Reply, ServerFrame, Step, Watch};
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
+use api::wire::{Cancel, Code, Problem, Step, Watch};
 
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;

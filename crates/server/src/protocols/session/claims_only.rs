@@ -20,7 +20,8 @@ pub(super) fn count(text: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use api::wire::{Call, ClientFrame, Step};
+    use api::calls::{Call, ClientFrame};
+    use api::wire::Step;
 
     use super::*;
 

@@ -26,7 +26,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::binary;
+use api::calls::binary;
 use api::wire::{Code, Problem};
 use axum::Extension;
 use axum::extract::State;
@@ -66,7 +66,7 @@ pub(crate) struct SessionTimeouts {
 #[utoipa::path(
     get, path = "/v1/session", tag = "session",
     responses(
-        (status = 101, description = "A session: each text frame is a ClientFrame to the server, a ServerFrame to the client", body = api::wire::ServerFrame),
+        (status = 101, description = "A session: each text frame is a ClientFrame to the server, a ServerFrame to the client", body = api::calls::ServerFrame),
         (status = 400, description = "The request is not a WebSocket upgrade", body = api::wire::ErrorBody),
         (status = 503, description = "`no_leader`: the member has joined, but has not received the cluster's state yet", body = api::wire::ErrorBody),
     )

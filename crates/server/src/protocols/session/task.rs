@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::{Duration, Instant};
 
-use api::binary;
+use api::calls::binary;
+use api::calls::{ClientFrame, Reply, ServerFrame};
 use api::websocket::{FrameError, Message, Opcode};
-use api::wire::{ClientFrame, Code, Events, Problem, Push, Reply, ServerFrame};
+use api::wire::{Code, Events, Problem, Push};
 use axum::extract::ws::close_code;
 use lease::Ttl;
 use replica::Absence;

@@ -3,7 +3,7 @@
 
 use std::task::Waker;
 
-use api::wire::Reply;
+use api::calls::Reply;
 use serde_json::{Value, json};
 use support::until;
 

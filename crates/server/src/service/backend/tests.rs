@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::wire::{Call, Claim, Code, Get, Problem, Reply};
+use api::calls::{Call, Reply};
+use api::wire::{Claim, Code, Get, Problem};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{MemoryDisk, UnprovableTail};
 use replica::{BootstrapMode, NoNetwork, Options, Parts, Unavailable, Window};

@@ -10,7 +10,8 @@
 //! decides the outcome. An extend of an ended grant fails as `lost`, and a claim with an old seq as
 //! `late`. Neither has an effect, so the caller can select again after a read barrier.
 
-use api::wire::{Call, Claim, Extend};
+use api::calls::Call;
+use api::wire::{Claim, Extend};
 use lease::{Holder, Instance, LeaseView, Table};
 
 use crate::identity::{Caller, Operation, Scope, authorize};
@@ -108,7 +109,7 @@ impl OwnGrant {
 mod tests {
     use std::sync::Arc;
 
-    use api::wire::Reply;
+    use api::calls::Reply;
     use lease::Ttl;
 
     use super::*;

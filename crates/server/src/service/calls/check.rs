@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use api::wire::Check;
-use lease::{Command, GrantOwner, GrantView, Key, Refusal, Table, Token};
+use lease::log::Command;
+use lease::{GrantOwner, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;
 use crate::identity::{self, Caller, Scope, authorize};
@@ -58,7 +59,7 @@ fn checked(
         Some(grant) if grant.token > token => Refusal::StaleToken { current: grant.token },
         _ if is_hidden => Refusal::Lost { end: None },
         _ => {
-            let why = table.refusal(table.now(), &Command::Release { token });
+            let why = table.predict_refusal(table.now(), &Command::Release { token });
             why.unwrap_or(Refusal::Lost { end: None })
         }
     }))

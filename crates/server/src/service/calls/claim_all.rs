@@ -4,7 +4,8 @@
 use std::time::Instant;
 
 use api::wire::{ClaimAll, Code, Problem};
-use lease::{CLAIM_NAMES_MAX, Claim, Command, Key, Outcome, Quoted, Ttl};
+use lease::log::Command;
+use lease::{CLAIM_NAMES_MAX, Claim, Key, Outcome, Quoted, Ttl};
 use replica::{Answer, Proposal};
 
 use crate::identity::{Caller, Operation, PendingAuditEntry};

@@ -5,7 +5,8 @@
 //! joined member does not know the predecessors, so it accepts no session until it has received the
 //! cluster's state.
 
-use api::wire::{Code, Hello, Problem, Reply, Welcome};
+use api::calls::Reply;
+use api::wire::{Code, Hello, Problem, Welcome};
 
 use crate::identity::Caller;
 use crate::service::Service;

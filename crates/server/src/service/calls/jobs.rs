@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use api::wire::{Code, JobAttempt, JobPage, JobView, ListJobs, NAMESPACE_DEFAULT, Problem, Reply};
+use api::calls::Reply;
+use api::wire::{Code, JobAttempt, JobPage, JobView, ListJobs, NAMESPACE_DEFAULT, Problem};
 use lease::{Attempt, JOB_ATTEMPTS_MAX, JOBS_SINCE, Job, Key, Table, Token};
 
 use super::reads::LINEARIZABLE;

@@ -16,7 +16,8 @@ use std::fmt;
 use api::wire::LeaseKeys;
 use etcd::Write;
 use lease::keys::{self, Branch, Txn};
-use lease::{Command, Key, Namespace, Table, Token};
+use lease::log::Command;
+use lease::{Key, Namespace, Table, Token};
 use replica::{Answer, Proposal, TransferPolicy, Unavailable};
 use tokio::sync::oneshot;
 

@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::wire::{ChangeNamespaces, NamespaceChange, Problem, Reply};
+use api::calls::Reply;
+use api::wire::{ChangeNamespaces, NamespaceChange, Problem};
 use lease::{
     COOLDOWN_LIMIT_SINCE, Change, CredentialId, DEADLINE_DEFAULT, Namespace, NamespaceSettings,
     RELEASE_COOLDOWN_MAX, Settings, Ttl,

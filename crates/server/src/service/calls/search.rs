@@ -7,7 +7,8 @@ mod matcher;
 
 use std::collections::BTreeMap;
 
-use api::wire::{Folder, Problem, Reply, Search, SearchPage, SearchRow};
+use api::calls::Reply;
+use api::wire::{Folder, Problem, Search, SearchPage, SearchRow};
 use lease::{Key, Record, Records, slot_number};
 use replica::Reading;
 

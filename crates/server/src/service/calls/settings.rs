@@ -10,7 +10,8 @@
 use std::sync::Arc;
 
 use api::wire::{Code, Problem};
-use lease::{Change, Command, CredentialId, Outcome, Refusal, Settings, Ttl};
+use lease::log::Command;
+use lease::{Change, CredentialId, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, ReplyFn, Unavailable};
 use tokio::sync::oneshot::{self, error::RecvError};
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use api::wire::{Call, ChangeTokens, Reply, Tokens};
+use api::calls::{Call, Reply};
+use api::wire::{ChangeTokens, Tokens};
 use futures_util::future::join_all;
 use tokio::time::{Instant, timeout_at};
 

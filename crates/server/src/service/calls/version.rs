@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Reply, Upgrade, Upgraded, Welcome};
+use api::calls::Reply;
+use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Upgrade, Upgraded, Welcome};
 use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, LOCKS_SINCE, Table};
 use replica::Read;
 

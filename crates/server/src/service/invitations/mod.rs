@@ -13,7 +13,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{Code, InvitationChange, InvitationView, Invitees, Problem, Reply};
+use api::calls::Reply;
+use api::wire::{Code, InvitationChange, InvitationView, Invitees, Problem};
 use lease::{
     Change, CredentialId, DEADLINE_DEFAULT, INVITATIONS_SINCE, Invitation, InvitationPurpose,
     JOIN_TOKEN_LIFE_MAX, Settings,

@@ -9,9 +9,10 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use lease::log::Command;
 use lease::{
-    Claim, Command, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal,
-    Revision, Table,
+    Claim, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal, Revision,
+    Table,
 };
 use replica::{AcquireOptions, Answer, PoolRequest, Proposal, Reading, ReplyFn, Unavailable, WaitOutcome};
 

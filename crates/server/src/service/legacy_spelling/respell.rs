@@ -25,9 +25,8 @@ mod tests;
 
 use std::sync::Arc;
 
-use lease::{
-    Claim, ClaimAll, Command, CredentialId, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table,
-};
+use lease::log::Command;
+use lease::{Claim, ClaimAll, CredentialId, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
 use replica::{Answer, Proposal, Read, Reading, ReplyFn};
 
 use super::LegacySpelling;
@@ -148,6 +147,10 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
         | Command::Reclaim(_)
         | Command::Set { .. }
         | Command::Initialize { .. } => return true,
+        _ => {
+            debug_assert!(false, "a new command needs an arm here");
+            return true;
+        }
     };
     let Some(named) = &mut proposal.expected_grant else { return true };
     legacy_keys::respell(table, named, token);
@@ -242,7 +245,7 @@ fn decide_claim(known: &LegacyKeys, table: &Table, claim: &Claim) -> Result<Opti
     // holder under a different spelling.
     let own = stored.iter().find(is_own);
     for lease in own.map_or(&stored[..], std::slice::from_ref) {
-        if let Some(refusal) = table.refusal(table.now(), &under(lease)) {
+        if let Some(refusal) = table.predict_refusal(table.now(), &under(lease)) {
             return Err(refusal);
         }
         // The grant is past its deadline and ends with the next batch.

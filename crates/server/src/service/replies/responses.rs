@@ -1,8 +1,7 @@
 //! Converts call results to replies.
 
-use api::wire::{
-    Blocked, Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Stale, Watching,
-};
+use api::calls::Reply;
+use api::wire::{Blocked, Code, Counted, Ending, Free, Grant, Members, Problem, Released, Stale, Watching};
 use lease::{GrantInfo, Outcome, Refusal, Revision, Time};
 use replica::{
     Answer, MemberChangeError, MemberView, Reading, TokenMismatch, Unavailable, WaitOutcome, WatchError,

@@ -1,6 +1,6 @@
 //! The times in replies: how long a holder may rely on a grant, when to extend, and when to retry.
 
-use api::wire::Reply;
+use api::calls::Reply;
 use lease::{Time, Ttl};
 
 /// Jitter of the extend time, in percent. Without it, holders that claimed together would always

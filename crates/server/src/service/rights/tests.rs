@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
-use api::wire::{Acquire, Check, Claim, Extend, Grant, Release, Reply};
+use api::calls::Reply;
+use api::wire::{Acquire, Check, Claim, Extend, Grant, Release};
 use futures_util::FutureExt;
 use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
@@ -97,6 +98,14 @@ fn extend(name: &str, token: u64) -> Extend {
 
 fn release(name: &str, token: u64) -> Release {
     Release { namespace: "mine".into(), name: name.into(), token, instance: Some(1), ..Release::default() }
+}
+
+#[test]
+fn call_without_declared_rights_is_denied() {
+    let bench = Bench::new(100);
+    // A session handles its cancels itself, so `operation_of` has no arm for them.
+    let cancel = Call::Cancel(api::wire::Cancel { id: 1 });
+    assert_eq!(bench.problem(&bench.operator(), cancel).code, Code::Forbidden);
 }
 
 #[test]

@@ -3,8 +3,10 @@
 use std::sync::{Arc, Barrier, mpsc};
 use std::time::Duration;
 
-use api::wire::{Call, Code, Count, List, Reply};
-use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
+use api::calls::{Call, Reply};
+use api::wire::{Code, Count, List};
+use lease::log::Command;
+use lease::{Claim, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
 use replica::Proposal;
 
 use crate::identity::Caller;

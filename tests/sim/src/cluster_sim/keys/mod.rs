@@ -16,7 +16,8 @@ mod watch;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use lease::{Change, Command, DEADLINE_DEFAULT, KEYS_SINCE, NamespaceSettings};
+use lease::log::Command;
+use lease::{Change, DEADLINE_DEFAULT, KEYS_SINCE, NamespaceSettings};
 
 use super::cluster::Cluster;
 use super::conditions::expect;

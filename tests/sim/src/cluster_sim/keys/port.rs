@@ -8,9 +8,8 @@ use lease::keys::{
     Branch, BranchResponse, Bytes, Decided, Entry, KeyError, KeyRange, LeaseRef, Operation, PutLease,
     Response, Txn, TxnResponse, lease_name, marked_instance,
 };
-use lease::{
-    Claim, Command, DEADLINE_DEFAULT, GrantInfo, KEYS_SINCE, Key, Outcome, Refusal, Seq, Token, Ttl,
-};
+use lease::log::Command;
+use lease::{Claim, DEADLINE_DEFAULT, GrantInfo, KEYS_SINCE, Key, Outcome, Refusal, Seq, Token, Ttl};
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::{Answer, Handle};
 use tokio::sync::oneshot;

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Call};
+use api::calls::Call;
+use api::wire;
 
 use super::{CALM, Event, NAMES, World};
+use crate::machine::OpId;
+use crate::machine::steps::{Input, Request};
 use crate::machine::tests::rig::INSTANCE;
-use crate::machine::{Input, OpId, Request};
 
 impl World {
     pub(super) fn rival(&mut self) {

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Code, Problem, Reply, ServerFrame};
+use api::calls::{Reply, ServerFrame};
+use api::wire::{self, Code, Problem};
 
 use super::{Error, Event, World};
-use crate::machine::{LinkId, OpId, Response};
+use crate::machine::steps::Response;
+use crate::machine::{LinkId, OpId};
 
 /// A waiting acquire.
 #[derive(Clone)]

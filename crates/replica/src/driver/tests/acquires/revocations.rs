@@ -109,8 +109,8 @@ fn acquire_that_won_before_the_revocation_reports_its_grant() {
 #[test]
 fn idle_follower_asks_again_whether_its_leader_is_old() {
     let (mut rig, clock) = Rig::new(false);
-    let requests = vec![Request { command: set(0, false), not_after: None }];
-    rig.apply(Some(&Batch { term: TERM, stamp: Time::from_nanos(1), sweep: 0, requests }));
+    let requests = vec![Request::new(None, set(0, false))];
+    rig.apply(Some(&Batch::new(TERM, Time::from_nanos(1), 0, requests)));
     rig.driver.engine.response = Some(encode_response(&PeerResponse::Version(lease::LOCKS_SINCE)));
     let mut cx = Context::from_waker(std::task::Waker::noop());
     assert_eq!(rig.driver.leader_checks_credentials(2, clock.now()), None);

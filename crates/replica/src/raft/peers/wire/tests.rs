@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
-use lease::{Batch, Request as LeaseRequest, SWEEP_MAX, Time};
+use lease::log::{Batch, Request as LeaseRequest};
+use lease::{SWEEP_MAX, Time};
 use openraft::EntryPayload;
 use proptest::prelude::*;
 
@@ -20,9 +21,9 @@ fn at(index: u64) -> LogId {
 }
 
 fn requests() -> Vec<Request<Runtime>> {
-    let command = lease::Command::Release { token: lease::Token::from_u64(9) };
-    let requests = vec![LeaseRequest { not_after: Some(Time::from_nanos(8)), command }];
-    let batch = Batch { term: 6, stamp: Time::from_nanos(5), sweep: SWEEP_MAX, requests };
+    let command = lease::log::Command::Release { token: lease::Token::from_u64(9) };
+    let requests = vec![LeaseRequest::new(Some(Time::from_nanos(8)), command)];
+    let batch = Batch::new(6, Time::from_nanos(5), SWEEP_MAX, requests);
     let entries = [EntryPayload::Blank, EntryPayload::Normal(Data(Arc::new(batch)))];
     let entries = entries.into_iter().zip(12..).map(|(payload, index)| Entry { log_id: at(index), payload });
     let append = AppendEntriesRequest {

@@ -25,7 +25,7 @@ fn changes_over_the_session_quota_are_audited_except_extends() {
     outbox.begin(SESSION_WAITS_MAX as u64, full, None).unwrap();
     let now = Instant::now();
     let begin = |id: u64, call: Value| {
-        let frame = ClientFrame { id, call: serde_json::from_value(call).unwrap() };
+        let frame = ClientFrame::new(id, serde_json::from_value(call).unwrap());
         let told = begin(&service, &caller, &outbox, frame, now, &mut None);
         told.and_then(|frame| match frame {
             ServerFrame { reply: Some(Reply::Error(problem)), .. } => Some(problem.code),
@@ -70,7 +70,7 @@ fn cancelled_direct_acquire_awaits_a_slow_commit() {
     let (caller, outbox, now) = (Arc::new(Caller::anyone()), Outbox::new(), Instant::now());
     let acquire = json!({"acquire": {"namespace": "a", "name": "b", "holder": "c", "direct": true}});
     for (id, call) in [(1, acquire), (2, json!({"cancel": {"id": 1}}))] {
-        let frame = ClientFrame { id, call: serde_json::from_value(call).unwrap() };
+        let frame = ClientFrame::new(id, serde_json::from_value(call).unwrap());
         begin(&service, &caller, &outbox, frame, now, &mut None);
     }
     let overdue_after = |seconds| outbox.overdue(now + Duration::from_secs(seconds)).0.len();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::wire::Reply;
+use api::calls::Reply;
 
 use super::*;
 use crate::service::Service;

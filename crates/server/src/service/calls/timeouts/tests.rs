@@ -2,7 +2,8 @@
 
 use std::sync::mpsc;
 
-use api::wire::{Call, Reply, Wait};
+use api::calls::{Call, Reply};
+use api::wire::Wait;
 use replica::Answer;
 
 use super::*;

@@ -3,8 +3,10 @@
 
 use std::sync::{Arc, mpsc};
 
-use api::wire::{Acquire, Call, Claim, ClaimAll, Code, Count, Get, List, Reply, Wait};
-use lease::{Command, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
+use api::calls::{Call, Reply};
+use api::wire::{Acquire, Claim, ClaimAll, Code, Count, Get, List, Wait};
+use lease::log::Command;
+use lease::{Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
 use replica::Proposal;
 
 use crate::identity::Caller;

@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, mpsc};
 
-use api::wire::{
-    Acquire, Call, Claim, Code, Extend, Get, List, Pin, Problem, Release, Reply, Revoke, Unpin, Wait,
-};
-use lease::{Command, Filter, Holder, Instance, Key, Name, Namespace, Seq, Token, Ttl};
+use api::calls::{Call, Reply};
+use api::wire::{Acquire, Claim, Code, Extend, Get, List, Pin, Problem, Release, Revoke, Unpin, Wait};
+use lease::log::Command;
+use lease::{Filter, Holder, Instance, Key, Name, Namespace, Seq, Token, Ttl};
 use replica::{Answer, Proposal};
 
 use crate::identity::Caller;

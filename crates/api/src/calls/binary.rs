@@ -11,8 +11,9 @@
 
 mod field;
 
+use super::{Call, ClientFrame, Reply, ServerFrame};
 use crate::call::{Claim, Extend, Release};
-use crate::frame::{Call, ClientFrame, Reply, ServerFrame, Step};
+use crate::frame::Step;
 use crate::reply::{Grant, Released};
 pub use field::DecodeError;
 use field::{Field, read, records};

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use api::calls::{Call, ClientFrame, Reply, ServerFrame};
 use api::wire;
 
 use super::instance::Instance;
@@ -45,11 +46,12 @@ pub struct LinkId(pub u64);
 
 /// A caller's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Request {
     /// Wait until the session has connected, or all endpoints have failed.
     Ready,
     /// A call, answered by a reply.
-    Call(wire::Call),
+    Call(Call),
     /// Wait until the session holds several leases at once, and extend them automatically. The
     /// result is the same as that of a claim of several leases.
     HoldAll {
@@ -62,6 +64,7 @@ pub enum Request {
 
 /// The result of a successful request.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Response {
     /// The session has connected.
     Ready,
@@ -75,9 +78,9 @@ pub enum Response {
         /// grant must use it.
         instance: Option<Instance>,
     },
-    /// The result of any other call. Also the refusal [`wire::Reply::Blocked`], because
+    /// The result of any other call. Also the refusal [`Reply::Blocked`], because
     /// [`Error`] has no field for its lease name.
-    Reply(wire::Reply),
+    Reply(Reply),
     /// The results of a bulk call, or the grants of a claim of several leases, in order.
     Bulk(Vec<Result<Response, Error>>),
 }
@@ -85,12 +88,13 @@ pub enum Response {
 impl Response {
     /// The refusal of a request for several leases because of the lease `name`.
     pub(super) fn blocked(name: String, problem: wire::Problem) -> Response {
-        Response::Reply(wire::Reply::Blocked(wire::Blocked { name, problem }))
+        Response::Reply(Reply::Blocked(wire::Blocked { name, problem }))
     }
 }
 
 /// An event that the state machine handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Input {
     /// A caller makes a request.
     Ask {
@@ -150,7 +154,7 @@ pub enum Input {
         /// The connection.
         link: LinkId,
         /// The frame.
-        frame: wire::ServerFrame,
+        frame: ServerFrame,
     },
     /// The time requested by [`Effect::Wake`] has come.
     Wake,
@@ -160,6 +164,7 @@ pub enum Input {
 
 /// An action that the state machine's driver must perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Effect {
     /// Connect; answered by `Opened` or `Lost`.
     Open {
@@ -173,7 +178,7 @@ pub enum Effect {
         /// The connection.
         link: LinkId,
         /// The frame.
-        frame: wire::ClientFrame,
+        frame: ClientFrame,
     },
     /// Send a ping.
     Ping {
