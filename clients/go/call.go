@@ -40,7 +40,7 @@ type call struct {
 }
 
 // send makes a call, and returns its successful attempt. Other attempts can take effect until
-// doubtUntil, which is 0 if all were answered, and after a successful extend without a value.
+// doubtUntil, which is 0 if all were answered. A successful extend without a value also returns 0.
 func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil clock.Instant, _ error) {
 	call := call{
 		request: r, cluster: c, faults: map[*member]error{}, rejecting: map[*member]bool{},
