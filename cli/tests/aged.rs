@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use lease::Time;
-use lease::log::Batch;
+use lease::batches::Batch;
 use nix::sys::signal::Signal;
 use replica::log::format::SegmentHeader;
 use replica::log::{self, Disk, Folder, Job, LogId, Record, WriteOutcome};

@@ -201,7 +201,7 @@ fn own_code_uses_no_compatibility_types() {
             assert_eq!(old, None, "{}: import it from api::wire", relative(&file));
             if !relative(&file).contains("compat") {
                 let old = cycles::paths(&code(&file)).into_iter().find(|path| is_old_envelope(path));
-                assert_eq!(old, None, "{}: import it from api::calls or lease::log", relative(&file));
+                assert_eq!(old, None, "{}: import it from api::calls or lease::batches", relative(&file));
             }
         }
     }

@@ -8,7 +8,7 @@ use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::*;
 
 const LEASES: u64 = 1_000_000;

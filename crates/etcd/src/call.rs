@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{DEADLINE_DEFAULT, Namespace, Outcome, Refusal, Table, Ttl};
 use prost::Message;
 use replica::shares::{Resource, Slot};

@@ -8,7 +8,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use axum::http::request::Parts;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Holder, Namespace, Ttl};
 use replica::shares::Account;
 use replica::{Answer, GrantIdentity, Handle, Patience, Unavailable};

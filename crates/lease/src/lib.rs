@@ -1,7 +1,7 @@
 //! The lease rules: which holder has which key, until when, and with which fencing token.
 //!
 //! This crate is pure: no I/O, clock, randomness, async or threads, and no dependency but `std`.
-//! Every member calls [`Table::apply_batch`] for each committed [`log::Batch`] and gets the same result.
+//! Every member calls [`Table::apply_batch`] for each committed [`batches::Batch`] and gets the same result.
 //!
 //! # Terms
 //!
@@ -38,6 +38,7 @@
 
 mod access;
 mod application;
+pub mod batches;
 mod check;
 mod claim_all;
 mod codec;
@@ -56,7 +57,6 @@ mod key_writes;
 pub mod keys;
 mod limits;
 mod lineage;
-pub mod log;
 pub mod mutants;
 mod names;
 mod namespace;

@@ -63,7 +63,7 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::{Batch, Command, Request};
+    use crate::batches::{Batch, Command, Request};
     use crate::{Holder, Instance, NAME_BYTES_MAX, Namespace, Seq, TTL_DEFAULT, Time};
 
     fn key(name: &str) -> Key {

@@ -1,7 +1,7 @@
 //! Removes namespaces and keyspaces of which only a history remains, and selects expired
 //! credentials for deletion.
 //!
-//! A [`Command::Reclaim`](crate::log::Command::Reclaim) names the last use that its sender saw. It is
+//! A [`Command::Reclaim`](crate::batches::Command::Reclaim) names the last use that its sender saw. It is
 //! refused as `late` after any newer use, so a delayed command drops no newer history. It produces no
 //! event, and never removes settings or the reports of jobs.
 

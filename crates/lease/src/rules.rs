@@ -21,7 +21,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::log::Command;
+use crate::batches::Command;
 use crate::record::{Grant, Lease, Slot};
 use crate::{
     Change, Claim, End, EndReason, Entity, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace,

@@ -128,7 +128,7 @@ impl Records {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::{Batch, Command, Request};
+    use crate::batches::{Batch, Command, Request};
     use crate::non_ascii::JOURNAL_MAX;
     use crate::{Claim, Holder, Instance, Name, Seq, TTL_DEFAULT, Time, Token};
 

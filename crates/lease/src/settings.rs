@@ -1,4 +1,4 @@
-//! The replicated settings. [`Command::Set`](crate::log::Command::Set) changes them atomically, with a
+//! The replicated settings. [`Command::Set`](crate::batches::Command::Set) changes them atomically, with a
 //! compare-and-set on their version.
 //!
 //! A change never ends a grant or a cooldown. A lower limit applies from the next command on, but

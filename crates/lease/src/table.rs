@@ -33,10 +33,10 @@ use std::hint::black_box;
 use std::sync::OnceLock;
 
 use crate::application::Applications;
+use crate::batches::{Batch, Command, Request};
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::keys::Keys;
-use crate::log::{Batch, Command, Request};
 use crate::namespace::Namespaces;
 use crate::non_ascii::Journal;
 use crate::record::{Lease, Revocation, Slot, StartTime};

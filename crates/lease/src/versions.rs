@@ -20,14 +20,14 @@ pub const APP_ROLE_SINCE: u32 = 5;
 pub const JOBS_SINCE: u32 = 6;
 /// The first `cluster_version` that supports [keys](crate::keys).
 pub const KEYS_SINCE: u32 = 7;
-/// The first `cluster_version` that supports [`Command::EndCooldown`](crate::log::Command::EndCooldown).
+/// The first `cluster_version` that supports [`Command::EndCooldown`](crate::batches::Command::EndCooldown).
 pub const END_COOLDOWN_SINCE: u32 = 8;
 /// The first `cluster_version` in which a grant keeps its ttl when its namespace's limits change.
 pub const OWN_TTL_SINCE: u32 = 8;
 /// The first `cluster_version` that records the first operator's token, and when each credential
 /// was created.
 pub const CREDENTIAL_HISTORY_SINCE: u32 = 8;
-/// The first `cluster_version` that supports [`Command::Reclaim`](crate::log::Command::Reclaim).
+/// The first `cluster_version` that supports [`Command::Reclaim`](crate::batches::Command::Reclaim).
 pub const RECLAIM_SINCE: u32 = 9;
 /// The first `cluster_version` with reserves above the limits of leases, jobs and keys.
 pub const RESERVE_SINCE: u32 = 9;

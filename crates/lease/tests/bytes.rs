@@ -2,7 +2,7 @@
 //! rejected or *canonical*: they decode to a valid value that encodes to exactly those bytes.
 
 use allocation_counter::measure;
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::*;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, any, prop_oneof};
 use proptest::sample::Index;

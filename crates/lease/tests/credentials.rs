@@ -1,6 +1,6 @@
 //! Tests credentials in the settings: version gating, validation, snapshots and recovery.
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::*;
 
 pub(crate) fn credential(role: Role, namespace: Option<&str>) -> Credential {

@@ -1,7 +1,7 @@
 //! Repeated operations must not grow the table. `Table::check` bounds the deadline index by the
 //! number of records.
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::*;
 
 fn key() -> Key {

@@ -1,7 +1,7 @@
 //! The limits of the reports of jobs. The reference model covers the other rules.
 
 use lease::AttemptOutcome::{Failed, Succeeded};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::*;
 
 use crate::credentials::{credential, put, set};

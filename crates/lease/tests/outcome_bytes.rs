@@ -1,7 +1,7 @@
 //! Tests the encoding of the requests and outcomes that members exchange.
 
+use lease::batches::{Command, Request};
 use lease::keys::KeyError;
-use lease::log::{Command, Request};
 use lease::*;
 use proptest::prelude::*;
 

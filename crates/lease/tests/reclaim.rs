@@ -1,6 +1,6 @@
 //! Which namespaces and credentials are reclaimed. The reference model covers the command's own checks.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::*;
 
 use crate::credentials::{credential, put, set};

@@ -1,7 +1,7 @@
 //! Tests how a restore protects holders that may still believe in their grants. `model.rs` covers
 //! the rest of recovery.
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::*;
 
 const SECOND: u64 = 1_000_000_000;

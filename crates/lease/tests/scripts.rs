@@ -19,7 +19,7 @@ use std::error::Error;
 use std::fmt::Write;
 
 use goldenscript::{Command as Line, Runner};
-use lease::log::{Batch, Request};
+use lease::batches::{Batch, Request};
 use lease::{Filter, Outcome, Recovery, SWEEP_MAX, Table, Time, Token};
 use parse::{Args, command, key, time};
 

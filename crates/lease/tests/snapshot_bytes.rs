@@ -1,7 +1,7 @@
 //! Tests the encoding of snapshots. Valid bytes round-trip. Corrupt bytes are either rejected or
 //! *canonical*: they decode to a valid table that encodes to exactly those bytes.
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::*;
 
 use crate::jobs::attempt;

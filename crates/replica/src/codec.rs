@@ -1,7 +1,7 @@
 //! The encoding of an entry's payload and of a membership.
 //!
 //! ```text
-//! payload      kind u8: 0 blank │ 1 batch, then lease::log::Batch's bytes │ 2 membership, then as below
+//! payload      kind u8: 0 blank │ 1 batch, then lease::batches::Batch's bytes │ 2 membership, then as below
 //! membership   configs u16, each: members u16, each: id u64, ascending
 //!              nodes u16, each: id u64, ascending, length u16 (its highest bit: draining), address in UTF-8
 //! ```
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use lease::{DecodeError, Namespace};
 use openraft::{EntryPayload, Membership};
 
@@ -275,8 +275,8 @@ mod tests {
     proptest! {
         #[test]
         fn mutated_payload_round_trips_or_is_rejected(edits in edits(), with in any::<bool>()) {
-            let command = lease::log::Command::Release { token: lease::Token::from_u64(9) };
-            let requests = vec![lease::log::Request::new(None, command); 3];
+            let command = lease::batches::Command::Release { token: lease::Token::from_u64(9) };
+            let requests = vec![lease::batches::Request::new(None, command); 3];
             let batch = Batch::new(6, lease::Time::ZERO, 1, requests);
             let payload = if with { EntryPayload::Membership(membership()) } else { EntryPayload::Normal(Data(Arc::new(batch))) };
             within_bounds(&edited(encoded(payload), &edits), parsers::payload);

@@ -13,7 +13,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use lease::{Outcome, Ttl};
 
 pub use crate::batching::batch_delay::DelayRule;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{CredentialId, Revision, Ttl};
 
 use crate::batching::batch::PendingCommand;

@@ -5,7 +5,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use openraft::async_runtime::AsyncRuntime;
 use openraft::impls::{BoxedErrorSource, InlineBatch, OneshotResponder};
 use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};

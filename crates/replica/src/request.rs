@@ -1,6 +1,6 @@
 //! The requests that a [`Handle`](crate::Handle) accepts.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{CredentialId, Holder, Instance, Key, Table, Ttl};
 
 use crate::patience::Patience;

@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
-use lease::log::{Batch, Command};
+use lease::batches::{Batch, Command};
 use lease::{BatchResult, QUEUE_MAX, Table};
 
 use crate::clock::Clock;

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use lease::{BatchResult, Claim, Key, Table};
 
 use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};

@@ -30,7 +30,7 @@ pub trait World: 'static {
     fn applied(
         _member: u64,
         _id: log::LogId,
-        _batch: &lease::log::Batch,
+        _batch: &lease::batches::Batch,
         _applied: &lease::BatchResult,
         _: &lease::Table,
     ) {

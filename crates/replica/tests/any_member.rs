@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::common::cluster::Cluster;
 use crate::common::{acquire, ask, ask_named, claim, extend, key, read, token};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EventKind, Instance, Outcome, Refusal, Revision, Token, Ttl};
 use replica::{
     Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, WaitOutcome, WatchError, WatchTarget,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{acquire, ask, claim, key, read, token};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, DIRECT_SINCE, GrantInfo, Outcome, Value};
 use replica::{AcquireOptions, Answer, Handle, PoolRequest};
 use tokio::sync::oneshot;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::common::*;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Outcome, Token, Ttl};
 use replica::log::{DiskOperation, UnsyncedChange};
 use replica::{Answer, Clock, Options, Unavailable};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use lease::batches::Command;
 use lease::keys::{Branch, Decided, KeyRange, Operation, PutLease, Response, Txn};
-use lease::log::Command;
 use lease::{KEYS_SINCE, Namespace, Outcome, Refusal, Ttl};
 use replica::{Answer, Handle, Parts};
 

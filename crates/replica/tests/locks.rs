@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{Disks, acquire, ask, claim, key, options, read, token};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{CLUSTER_VERSION_KNOWN, Change, ClaimAll, LOCKS_SINCE, Outcome, Refusal, Ttl};
 use replica::{Answer, Handle, PoolRequest};
 use tokio::sync::oneshot;

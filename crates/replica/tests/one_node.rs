@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::*;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
 use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, TokenMismatch, Unavailable, WaitOutcome};
 use tokio::sync::oneshot;

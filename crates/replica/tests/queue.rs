@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::common::*;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EventKind, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl};
 use replica::{Answer, Handle, Proposal, TransferPolicy, WatchError, WatchTarget};
 use tokio::sync::{Notify, oneshot};

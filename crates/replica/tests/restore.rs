@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::common::*;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EndReason, Outcome, Recovery, Refusal, Token, Ttl};
 use replica::log::{Disk, MemoryDisk};
 use replica::{Answer, Backup, BackupError, Handle, MemberStorage, Options, RestoreSummary};

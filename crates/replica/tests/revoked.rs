@@ -2,7 +2,7 @@
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{ask, claim, extend, token};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Change, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
 use replica::{Answer, Handle, MemberChange, MemberChangeError, Proposal};
 use tokio::sync::oneshot;

@@ -9,7 +9,7 @@ use api::calls::binary;
 use api::websocket::{Decoder, Message, Role};
 use input::duration::GoDuration;
 use juju::snapshot::Snapshot;
-use lease::log::Batch;
+use lease::batches::Batch;
 use lease::{Outcome, Table};
 
 /// Checks the batch decoder.

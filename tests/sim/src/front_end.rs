@@ -5,7 +5,7 @@ mod replies;
 
 use api::calls::{Call, Reply};
 use api::wire::Code;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{
     AttemptEnd, AttemptOutcome, ClaimAll, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Seq,
     Successor, TTL_DEFAULT, Token, Ttl, Value,

@@ -1,8 +1,8 @@
 //! Builds an operator's pins, unpins and revokes. A revoke's token may be stale by the time it
 //! arrives.
 
+use lease::batches::Command;
 use lease::keys::{Branch, KeyRange, Operation, PutLease, Txn};
-use lease::log::Command;
 use lease::{
     Change, Claim, END_COOLDOWN_SINCE, Entity, Instance, Key, LOCKS_SINCE, Name, Namespace, RECLAIM_SINCE,
     Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused, Value,

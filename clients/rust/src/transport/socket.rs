@@ -25,7 +25,7 @@ const CALL_BYTES: usize = 256;
 /// What the member accepts beyond the protocol of the first version.
 #[derive(Clone, Copy)]
 pub(crate) struct Offers {
-    /// The frames of [`api::binary`].
+    /// The frames of [`api::calls::binary`].
     pub(super) binary: bool,
     /// `patience_ms` in an extend.
     pub(crate) patience: bool,

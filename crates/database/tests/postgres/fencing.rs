@@ -8,7 +8,7 @@ use database::schema::fence_sql;
 use database::temporary::Server;
 use database::tokio_postgres::{self, Client};
 use futures_util::future::join_all;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Holder, Instance, Reason, RevokeWhen, Seq, Ttl};
 use replica::{Handle, Window};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use database::{Postgres, Projection, Url};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl, Value};
 use replica::log::{Folder, UnprovableTail};
 use replica::{Answer, Clock, Handle, Mono, NoNetwork, Proposal, Window, World, postgres};

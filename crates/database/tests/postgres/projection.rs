@@ -3,7 +3,7 @@
 use database::temporary::{Replication, Server};
 use database::{Connection, Projection};
 use futures_util::future::join_all;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Filter, Ttl};
 use replica::{Handle, Window};
 use support::Relay;

@@ -1,7 +1,7 @@
 //! Schemas that earlier versions wrote must keep working.
 
 use database::temporary::Server;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Outcome, Token, Ttl};
 
 use crate::member::{claim, decide, grant, start_stored};

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use lease::batches::Command;
 use lease::keys::{
     Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn, TxnResponse,
 };
-use lease::log::Command;
 use lease::{KEY_RESPONSE_BYTES_MAX, Namespace, Outcome, Refusal, Table, Token};
 use tokio::time::{Instant, timeout_at};
 

@@ -1,7 +1,7 @@
 //! The commands on the grant behind a lease id.
 
+use lease::batches::Command;
 use lease::keys::{lease_name, marked_instance};
-use lease::log::Command;
 use lease::{Claim, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
 use replica::{GrantIdentity, Patience};
 use tokio::time::Instant;

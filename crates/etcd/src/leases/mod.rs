@@ -12,8 +12,8 @@ mod ttl;
 
 use bytes::Bytes;
 use lease::Outcome;
+use lease::batches::Command;
 use lease::keys;
-use lease::log::Command;
 
 use crate::call::Call;
 use crate::error::Error;

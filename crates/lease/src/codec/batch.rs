@@ -1,7 +1,7 @@
 //! Encodes and decodes batches. The parent module describes the format.
 
+use crate::batches::{Batch, Command, Request};
 use crate::codec::{Reader, Writer};
-use crate::log::{Batch, Command, Request};
 use crate::versions::format_for;
 use crate::{
     CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, CredentialId, DecodeError, Entity, GrantNext, Holder,

@@ -1,24 +1,24 @@
-//! The batches of version 0.1.3. Their namesakes in [`crate::log`] document the fields and methods.
+//! The batches of version 0.1.3. Their namesakes in [`crate::batches`] document the fields and methods.
 
 #![allow(missing_docs, reason = "the current types have the documentation")]
 
 use crate::keys::Txn;
 use crate::{
     BatchResult, Change, Claim, ClaimAll, DecodeError, Entity, GrantNext, Key, Reason, Refusal, Report,
-    RevokeWhen, Successor, Table, Time, Token, Ttl, Unused, Value, log,
+    RevokeWhen, Successor, Table, Time, Token, Ttl, Unused, Value, batches,
 };
 
 /// Defines `Command` and both conversions, from its tuple variants and its struct variants.
 macro_rules! commands {
     ($($tuple:ident($payload:ty)),*; $($named:ident { $($field:ident: $type:ty),* },)*) => {
-        /// [`log::Command`] with the variants of version 0.1.3.
+        /// [`batches::Command`] with the variants of version 0.1.3.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Command {
             $($tuple($payload),)*
             $($named { $($field: $type),* },)*
         }
 
-        impl From<Command> for log::Command {
+        impl From<Command> for batches::Command {
             fn from(command: Command) -> Self {
                 match command {
                     $(Command::$tuple(payload) => Self::$tuple(payload),)*
@@ -28,10 +28,10 @@ macro_rules! commands {
         }
 
         #[allow(unreachable_patterns, reason = "the wildcard is for later commands")]
-        fn downgrade(request: log::Request) -> Result<Request, DecodeError> {
+        fn downgrade(request: batches::Request) -> Result<Request, DecodeError> {
             let command = match request.command {
-                $(log::Command::$tuple(payload) => Command::$tuple(payload),)*
-                $(log::Command::$named { $($field),* } => Command::$named { $($field),* },)*
+                $(batches::Command::$tuple(payload) => Command::$tuple(payload),)*
+                $(batches::Command::$named { $($field),* } => Command::$named { $($field),* },)*
                 _ => return Err(DecodeError::damaged("a command", 0)),
             };
             Ok(Request { not_after: request.not_after, command })
@@ -56,7 +56,7 @@ commands! {
     ForgetJob { key: Key },
 }
 
-/// [`log::Batch`] with the commands of version 0.1.3.
+/// [`batches::Batch`] with the commands of version 0.1.3.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
     pub term: u64,
@@ -65,20 +65,20 @@ pub struct Batch {
     pub requests: Vec<Request>,
 }
 
-/// [`log::Request`] with the commands of version 0.1.3.
+/// [`batches::Request`] with the commands of version 0.1.3.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     pub not_after: Option<Time>,
     pub command: Command,
 }
 
-impl From<Batch> for log::Batch {
+impl From<Batch> for batches::Batch {
     fn from(batch: Batch) -> Self {
         Self::new(batch.term, batch.stamp, batch.sweep, batch.requests.into_iter().map(From::from).collect())
     }
 }
 
-impl From<Request> for log::Request {
+impl From<Request> for batches::Request {
     fn from(request: Request) -> Self {
         Self::new(request.not_after, request.command.into())
     }
@@ -86,11 +86,11 @@ impl From<Request> for log::Request {
 
 impl Batch {
     pub fn encode(&self, into: &mut Vec<u8>) {
-        log::Batch::from(self.clone()).encode(into);
+        batches::Batch::from(self.clone()).encode(into);
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Batch, DecodeError> {
-        let log::Batch { term, stamp, sweep, requests } = log::Batch::decode(bytes)?;
+        let batches::Batch { term, stamp, sweep, requests } = batches::Batch::decode(bytes)?;
         Ok(Batch {
             term,
             stamp,
@@ -102,17 +102,17 @@ impl Batch {
 
 impl Request {
     pub fn encode(&self, into: &mut Vec<u8>) {
-        log::Request::from(self.clone()).encode(into);
+        batches::Request::from(self.clone()).encode(into);
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Request, DecodeError> {
-        downgrade(log::Request::decode(bytes)?)
+        downgrade(batches::Request::decode(bytes)?)
     }
 }
 
 impl Command {
     pub fn token(&self) -> Option<Token> {
-        log::Command::from(self.clone()).token()
+        batches::Command::from(self.clone()).token()
     }
 
     pub fn claims(&self) -> &[Claim] {
@@ -124,7 +124,7 @@ impl Command {
     }
 
     pub fn since(&self) -> u32 {
-        log::Command::from(self.clone()).since()
+        batches::Command::from(self.clone()).since()
     }
 }
 
@@ -141,7 +141,7 @@ impl Table {
 
     /// [`Table::prefetch`] for commands of version 0.1.3.
     pub fn warm<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
-        let commands: Vec<log::Command> = commands.cloned().map(From::from).collect();
+        let commands: Vec<batches::Command> = commands.cloned().map(From::from).collect();
         self.prefetch(commands.iter());
     }
 }

@@ -1,6 +1,6 @@
 //! The reserve of leases. The tests set the counter, instead of claiming two million leases.
 
-use crate::log::{Batch, Command, Request};
+use crate::batches::{Batch, Command, Request};
 use crate::*;
 
 const FULL: Option<Refusal> = Some(Refusal::Full { what: Resource::Leases, limit: LEASES_MAX_DEFAULT });

@@ -1,8 +1,8 @@
 //! Bytes that are well-formed, but describe invalid transactions or keyspaces. `bytes.rs` and
 //! `snapshot_bytes.rs` have the round trips and the random damage.
 
+use lease::batches::{Command, Request};
 use lease::keys::*;
-use lease::log::{Command, Request};
 use lease::*;
 
 use super::{execute, grant, put, txn, unconditional, with_keys, write};

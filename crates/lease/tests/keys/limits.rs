@@ -1,7 +1,7 @@
 //! Each limit of the keys admits its own value, and refuses one more.
 
+use lease::batches::{Command, Request};
 use lease::keys::*;
-use lease::log::{Command, Request};
 use lease::*;
 
 use super::{everything, execute, grant, namespace, put, txn, unconditional, write};

@@ -5,8 +5,8 @@ mod limits;
 mod model;
 pub(crate) mod random;
 
+use lease::batches::{Batch, Command, Request};
 use lease::keys::*;
-use lease::log::{Batch, Command, Request};
 use lease::*;
 
 use crate::snapshot_bytes::claimed;

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use lease::batches::{Batch, Command, Request};
 use lease::keys::*;
-use lease::log::{Batch, Command, Request};
 use lease::*;
 
 use super::random::Random;

@@ -2,8 +2,8 @@
 
 use std::error::Error;
 
+use lease::batches::Command;
 use lease::keys::*;
-use lease::log::Command;
 use lease::{Namespace, Table, Token};
 
 use super::parse::{Args, key};

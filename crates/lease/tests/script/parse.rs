@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use goldenscript::{ArgumentConsumer, Command as Line};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::*;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;

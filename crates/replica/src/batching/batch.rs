@@ -18,7 +18,7 @@
 
 use std::collections::VecDeque;
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{
     BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Claim, CredentialId, GrantNext, Key, QUEUE_MAX, Time, Ttl,
 };

@@ -1,6 +1,6 @@
 //! Estimates how much of a batch a command fills.
 
-use lease::log::{Command, Request};
+use lease::batches::{Command, Request};
 use lease::{BATCH_BYTES_SEAL, Claim, GrantNext, Key};
 
 /// The approximate size of a command in the log, without its strings.

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl};
 
 use super::Driver;

@@ -1,6 +1,6 @@
 //! Sets the cluster version of a new cluster, and keeps newer commands away from older members.
 
-use lease::log::{Batch, Command};
+use lease::batches::{Batch, Command};
 use lease::{DEADLINE_DEFAULT, LATE_CLAIMS_SINCE, Outcome, Seq};
 
 use super::Driver;

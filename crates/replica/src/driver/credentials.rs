@@ -16,7 +16,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Change, CredentialId, Table, Ttl};
 
 use super::Driver;

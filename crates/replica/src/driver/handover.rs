@@ -15,7 +15,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Refusal, Ttl};
 
 use super::Driver;

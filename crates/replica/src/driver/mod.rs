@@ -67,7 +67,7 @@ mod waiters;
 
 use std::sync::Arc;
 
-use lease::log::{Command, Request};
+use lease::batches::{Command, Request};
 use lease::{BATCH_COMMANDS_MAX, DEADLINE_DEFAULT, Outcome, Refusal, Ttl};
 use openraft_rt::AsyncRuntime;
 

@@ -4,7 +4,7 @@
 //! were used meanwhile. The leader's own clock measures that minute, because the lease clock stands
 //! still in a cluster without leases.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, RECLAIM_SINCE, Ttl, Unused};
 
 use crate::clock::Mono;

@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Key, RevokeWhen, SWEEP_MAX, Table, Token};
 
 use super::Driver;

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use lease::{
     Claim, Holder, Instance, Key, Name, Namespace, READS_PRESSED_MAX, RETRY_AFTER_MIN, Seq, Table, Token,
 };

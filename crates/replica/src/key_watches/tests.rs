@@ -1,7 +1,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use lease::batches::{Batch, Command, Request};
 use lease::keys::{Branch, Operation, PutLease, Txn};
-use lease::log::{Batch, Command, Request};
 use lease::{KEY_HISTORY_BYTES_MAX, KEYS_SINCE, Recovery, Time};
 
 use super::*;

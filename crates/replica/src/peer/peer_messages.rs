@@ -2,7 +2,7 @@
 //! to the leader.
 //!
 //! ```text
-//! request  16 commands   count u32, each: deadline u64 ns │ flags │ grant │ length u32 │ lease::log::Request
+//! request  16 commands   count u32, each: deadline u64 ns │ flags │ grant │ length u32 │ lease::batches::Request
 //!          17 read index no body
 //!          18 sync       member, incarnation u64 │ registration u32 │ term, session, next update, first change u64
 //!                        │ count u32, each a change
@@ -22,7 +22,7 @@
 //! flags    u8: 1 the successor need not be waiting, 2 a credential u64 follows
 //! grant    u8: 0 nothing │ 1 key │ 2 key, instance u64 │ 3 key, holder text │ 4 key, instance u64, holder text
 //! key      text namespace, text name; a text is its length as u16, then UTF-8
-//! change   1 joins     id u64 │ ticket? │ length u32 │ lease::log::Request with its claim
+//! change   1 joins     id u64 │ ticket? │ length u32 │ lease::batches::Request with its claim
 //!          2 given up  id u64        3 left  id u64
 //!          4 joins a pool  as 1 │ slots u32 │ waits u8
 //!          65, 68      id u64 │ credential u64 │ the rest of 1 or 4
@@ -50,7 +50,7 @@ mod members;
 mod places;
 mod waiters;
 
-use lease::log::Request;
+use lease::batches::Request;
 use lease::{Claim, CredentialId, DecodeError, Key, Name, Ttl};
 
 use answers::{answer, put_answer};

@@ -5,7 +5,7 @@
 //!           the database when the term began: system identifier u64, timeline u32, table oid u32
 //!           kind u8, content
 //! content   0 heartbeat  nothing
-//!           1 batch      lease::log::Batch's bytes
+//!           1 batch      lease::batches::Batch's bytes
 //!           2 begin      lost u8: 1 if the database may have lost entries before this one
 //!           3 over       present u8, and if it is 1, the successor's id u64
 //! ```
@@ -19,7 +19,7 @@
 use std::sync::Arc;
 
 use lease::DecodeError;
-use lease::log::Batch;
+use lease::batches::Batch;
 
 use super::database::DatabaseIdentity;
 use crate::codec::Reader;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_channel::oneshot;
 use futures_util::task::AtomicWaker;
 use lease::Ttl;
-use lease::log::Batch;
+use lease::batches::Batch;
 use openraft_rt::AsyncRuntime;
 
 use super::database::{

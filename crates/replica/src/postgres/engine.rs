@@ -7,7 +7,7 @@ use futures_channel::oneshot;
 use futures_util::future::{BoxFuture, UnwrapOrElse};
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use lease::Ttl;
-use lease::log::Batch;
+use lease::batches::Batch;
 
 use super::context::Context;
 use super::members;

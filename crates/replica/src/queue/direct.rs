@@ -6,7 +6,7 @@
 //! For a lease, the driver only leaves the first claim at its whole ttl. A pool's acquire joins the
 //! queue as usual, which chooses its slot. A claim of that slot then replaces the `GrantNext`.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, GrantInfo, GrantNext, Key, Table};
 
 use super::queues::QueueId;

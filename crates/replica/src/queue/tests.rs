@@ -5,7 +5,7 @@ mod pools;
 
 use std::sync::{Arc, Mutex};
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{GrantNext, Name, Namespace, Outcome, SWEEP_MAX, Seq, Successor, Table, Time, Token};
 
 use super::*;

@@ -44,7 +44,7 @@ use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use openraft::async_runtime::AsyncRuntime;
 use openraft::errors::ClientWriteError;
 use openraft::metrics::RaftServerMetrics;

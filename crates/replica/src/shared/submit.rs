@@ -4,7 +4,7 @@
 
 use std::sync::atomic::Ordering;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, CredentialId, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{Claim, Entity, Holder, Instance, Key, Name, Namespace, Reason, Seq, Time, Ttl};
 use proptest::prelude::*;
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, GrantInfo, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, MemoryDisk, UnprovableTail};

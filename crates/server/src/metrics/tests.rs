@@ -18,7 +18,7 @@ fn view(id: u64) -> MemberView {
 
 /// The reports of a job that started at 1,000 s, and succeeded a minute later.
 fn one_job() -> lease::Jobs {
-    use lease::log::Command;
+    use lease::batches::Command;
     use lease::{AttemptEnd, AttemptOutcome, Name};
     let mut table = lease::Table::new(0);
     let claim = lease::Claim {
@@ -44,8 +44,8 @@ fn one_job() -> lease::Jobs {
         Command::Claim(claim),
         Command::Report { token: table.next_token(), report },
     ];
-    let requests = commands.map(|command| lease::log::Request::new(None, command)).into();
-    table.apply_batch(1, &lease::log::Batch::new(1, lease::Time::ZERO, 0, requests));
+    let requests = commands.map(|command| lease::batches::Request::new(None, command)).into();
+    table.apply_batch(1, &lease::batches::Batch::new(1, lease::Time::ZERO, 0, requests));
     table.jobs().clone()
 }
 

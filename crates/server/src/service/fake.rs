@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
 use std::time::Duration;
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{Key, Revision, Table, Time, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{

@@ -1,7 +1,7 @@
 //! Converts a call to a proposal: the command, the grant that it targets, and the deadline.
 
 use api::wire::{Code, Problem, Step};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 

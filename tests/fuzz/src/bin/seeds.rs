@@ -5,7 +5,7 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{Claim, Entity, Holder, Instance, Key, Name, Namespace, Reason};
 use lease::{RevokeWhen, Seq, Table, Time, Token, Ttl, Value};
 use replica::FrozenState;

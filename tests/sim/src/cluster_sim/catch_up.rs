@@ -6,7 +6,7 @@
 //!
 //! It runs last, so it changes none of the earlier random draws of a seed.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Instance, Key, Outcome, Seq, Ttl, VALUE_BYTES_MAX, Value};
 use replica::{Answer, Handle, WaitOutcome};
 use tokio::sync::oneshot;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use api::calls::{Call, ServerFrame};
-use lease::log::{Batch, Command};
+use lease::batches::{Batch, Command};
 use lease::{BatchResult, EndReason, EventKind, Key, Outcome, Table, Token};
 use replica::log::LogId;
 use tenure_client::machine::LinkId;

@@ -3,7 +3,7 @@
 //! The follower hands over the places of a stopped leader at once, and is refused. It must not keep
 //! them for the term after: a waiter that has cancelled meanwhile would get its place back.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, DEADLINE_DEFAULT, Instance, Seq, Ttl};
 use replica::MemberChange;
 

@@ -86,7 +86,7 @@ impl World for SimWorld {
     fn applied(
         member: u64,
         id: LogId,
-        batch: &lease::log::Batch,
+        batch: &lease::batches::Batch,
         applied: &lease::BatchResult,
         table: &lease::Table,
     ) {

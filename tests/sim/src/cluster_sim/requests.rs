@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use api::calls::{Call, ClientFrame, Reply};
 use api::wire::Code;
 use lease::Ttl;
-use lease::log::Command;
+use lease::batches::Command;
 use replica::{Answer, Handle, Proposal, Read, WaitOutcome};
 use tenure_client::machine::LinkId;
 use tokio::sync::mpsc::unbounded_channel;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Entity, Key, Outcome, Reason};
 
 use super::{CheckResult, CommittedEntry};

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EventKind, Key, Outcome, RevokeWhen, Time, Token, Ttl};
 
 use super::{CheckResult, CommittedEntry};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::calls::{Call, Reply};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Outcome, Ttl};
 
 use super::exchanges::Exchange;

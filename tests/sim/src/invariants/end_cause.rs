@@ -1,7 +1,7 @@
 //! Every end of a grant has a cause: its deadline, or a command that names its token. That command
 //! is in the same entry, or is an earlier revoke.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{End, EndReason, EventKind, Outcome, RevokeWhen};
 
 use super::{CheckResult, CommittedEntry, Ledger};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EventKind, Outcome, RevokeWhen, Table, Time, Token};
 
 use super::CommittedEntry;

@@ -35,7 +35,7 @@ mod timely_extend;
 mod tokens_rise;
 
 use api::calls::{Call, ClientFrame, ServerFrame};
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{BatchResult, GrantInfo, Instance, Outcome, Table, Token};
 use tenure_client::machine::steps::{Effect, Input, Response};
 use tenure_client::machine::{self, LinkId};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{CONFIRM_MAX, Claim, EventKind, Holder, Instance, Outcome, Seq};
 
 use super::{CheckResult, CommittedEntry};

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::calls::Call;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EventKind, LATE_CLAIMS_SINCE, Outcome, Refusal};
 
 use super::exchanges::Exchange;

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use api::calls::Call;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{RevokeWhen, Ttl};
 
 use crate::clock::Seconds;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{GrantNext, Instance, Outcome, Token};
 
 use super::{CheckResult, CommittedEntry, Ledger};

@@ -70,7 +70,7 @@ impl QueueHead {
 
     /// The claims in a batch that created new grants.
     pub(crate) fn claims<'a>(
-        batch: &'a lease::log::Batch,
+        batch: &'a lease::batches::Batch,
         applied: &'a lease::BatchResult,
     ) -> impl Iterator<Item = (&'a Claim, lease::Token)> {
         // A grant to a successor starts unconfirmed, so it is excluded even if a claim then takes

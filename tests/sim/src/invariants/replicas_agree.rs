@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::log::Batch;
+use lease::batches::Batch;
 use lease::{BatchResult, Table};
 use replica::log::LogId;
 

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 use api::calls::{Call, ClientFrame, Reply, ServerFrame};
 use api::wire::{Acquire, Code};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{EventKind, Instance, Key, Outcome};
 use tenure_client::machine::LinkId;
 use tenure_client::machine::steps::{Effect, Input};

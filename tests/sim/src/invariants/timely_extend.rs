@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{End, EndReason, Outcome, Refusal, Token};
 
 use super::{CheckResult, CommittedEntry};

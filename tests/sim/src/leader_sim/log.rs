@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use lease::BatchResult;
-use lease::log::Batch;
+use lease::batches::Batch;
 use replica::engine::{Engine, Leadership, ProposeResult};
 use replica::{ResponseFuture, SendError};
 

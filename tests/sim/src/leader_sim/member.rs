@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use api::calls::{Call, ClientFrame, Reply, ServerFrame};
 use api::wire::Code;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Instance, Token};
 use replica::simulation::Leader;
 use replica::{Absence, Mono, Proposal, Read, WaitId};
@@ -152,7 +152,7 @@ impl World {
             .iter()
             .skip(self.members[m].applied)
             .filter_map(|entry| entry.batch.as_ref());
-        let recipient = |request: &lease::log::Request| match &request.command {
+        let recipient = |request: &lease::batches::Request| match &request.command {
             Command::GrantNext(grant) => Some(grant.to.instance),
             Command::Claim(claim) if self.invariants.is_of_pool(claim) => Some(claim.instance),
             _ => None,

@@ -2,7 +2,7 @@
 //! delay.
 
 use lease::Ttl;
-use lease::log::Command;
+use lease::batches::Command;
 use replica::TransferPolicy;
 
 use super::{Event, World};

@@ -1,5 +1,5 @@
+use lease::batches::{Batch, Command, Request};
 use lease::keys::{KeyError, PutLease, Txn};
-use lease::log::{Batch, Command, Request};
 use lease::{KEYS_SINCE, Namespace, Outcome, Refusal, Table, Time};
 
 use super::*;

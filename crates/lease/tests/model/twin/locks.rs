@@ -1,6 +1,6 @@
 //! The reference model's rules of cluster versions 3 and 4, expressed through the older commands.
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::*;
 
 use super::Twin;

@@ -10,8 +10,8 @@ mod reclaim;
 
 use std::collections::BTreeMap;
 
+use lease::batches::{Batch, Command};
 use lease::keys::{KeyError, TxnResponse};
-use lease::log::{Batch, Command};
 use lease::*;
 
 use self::keyspace::Keyspace;

@@ -1,4 +1,4 @@
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{
     GrantInfo, Holder, Instance, Namespace, Outcome, POOL_SLOTS_MAX, Refusal, Revision, Seq, Time, Token,
     Value,

@@ -1,6 +1,6 @@
 //! The encoding of the changes and updates of waiter sync, as drawn in the parent module.
 
-use lease::log::{Command, Request};
+use lease::batches::{Command, Request};
 use lease::{DecodeError, POOL_SLOTS_MAX};
 
 use super::answers::{answer, put_answer};

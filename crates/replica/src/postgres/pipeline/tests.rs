@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use lease::Time;
-use lease::log::Batch;
+use lease::batches::Batch;
 
 use super::*;
 

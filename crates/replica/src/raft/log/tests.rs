@@ -1,7 +1,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::FutureExt as _;
-use lease::log::{Batch, Command, Request};
+use lease::batches::{Batch, Command, Request};
 use lease::{Time, Token};
 use openraft::EntryPayload;
 use openraft::storage::RaftLogStorageExt as _;

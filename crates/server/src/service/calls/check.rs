@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use api::wire::Check;
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{GrantOwner, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;

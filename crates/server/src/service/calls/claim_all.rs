@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use api::wire::{ClaimAll, Code, Problem};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{CLAIM_NAMES_MAX, Claim, Key, Outcome, Quoted, Ttl};
 use replica::{Answer, Proposal};
 

@@ -15,8 +15,8 @@ use std::fmt;
 
 use api::wire::LeaseKeys;
 use etcd::Write;
+use lease::batches::Command;
 use lease::keys::{self, Branch, Txn};
-use lease::log::Command;
 use lease::{Key, Namespace, Table, Token};
 use replica::{Answer, Proposal, TransferPolicy, Unavailable};
 use tokio::sync::oneshot;

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use api::wire::{Code, Problem};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Change, CredentialId, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, ReplyFn, Unavailable};
 use tokio::sync::oneshot::{self, error::RecvError};

@@ -9,7 +9,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{
     Claim, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal, Revision,
     Table,

@@ -25,7 +25,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, ClaimAll, CredentialId, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
 use replica::{Answer, Proposal, Read, Reading, ReplyFn};
 

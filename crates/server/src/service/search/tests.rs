@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::wire::{Code, Count, List};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Claim, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
 use replica::Proposal;
 

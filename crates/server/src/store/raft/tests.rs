@@ -18,7 +18,7 @@ const STUCK: &str = "TENURE_TEST_STUCK";
 fn claim(handle: &Handle, name: &str, deadline_ms: u64) -> Answer {
     let (told, answer) = std::sync::mpsc::channel();
     handle.propose(Proposal::new(
-        lease::log::Command::Claim(Claim {
+        lease::batches::Command::Claim(Claim {
             key: Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse(name).unwrap() },
             holder: Holder::parse("h").unwrap(),
             instance: Instance(1),

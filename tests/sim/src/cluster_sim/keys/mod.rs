@@ -16,7 +16,7 @@ mod watch;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Change, DEADLINE_DEFAULT, KEYS_SINCE, NamespaceSettings};
 
 use super::cluster::Cluster;

@@ -4,11 +4,11 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use lease::batches::Command;
 use lease::keys::{
     Branch, BranchResponse, Bytes, Decided, Entry, KeyError, KeyRange, LeaseRef, Operation, PutLease,
     Response, Txn, TxnResponse, lease_name, marked_instance,
 };
-use lease::log::Command;
 use lease::{Claim, DEADLINE_DEFAULT, GrantInfo, KEYS_SINCE, Key, Outcome, Refusal, Seq, Token, Ttl};
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::{Answer, Handle};

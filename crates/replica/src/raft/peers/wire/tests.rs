@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use lease::log::{Batch, Request as LeaseRequest};
+use lease::batches::{Batch, Request as LeaseRequest};
 use lease::{SWEEP_MAX, Time};
 use openraft::EntryPayload;
 use proptest::prelude::*;
@@ -21,7 +21,7 @@ fn at(index: u64) -> LogId {
 }
 
 fn requests() -> Vec<Request<Runtime>> {
-    let command = lease::log::Command::Release { token: lease::Token::from_u64(9) };
+    let command = lease::batches::Command::Release { token: lease::Token::from_u64(9) };
     let requests = vec![LeaseRequest::new(Some(Time::from_nanos(8)), command)];
     let batch = Batch::new(6, Time::from_nanos(5), SWEEP_MAX, requests);
     let entries = [EntryPayload::Blank, EntryPayload::Normal(Data(Arc::new(batch)))];

@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 
 use api::calls::{Call, Reply};
 use api::wire::{Acquire, Claim, ClaimAll, Code, Count, Get, List, Wait};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
 use replica::Proposal;
 

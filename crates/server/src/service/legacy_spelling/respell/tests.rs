@@ -4,7 +4,7 @@ use std::sync::{Arc, mpsc};
 
 use api::calls::{Call, Reply};
 use api::wire::{Acquire, Claim, Code, Extend, Get, List, Pin, Problem, Release, Revoke, Unpin, Wait};
-use lease::log::Command;
+use lease::batches::Command;
 use lease::{Filter, Holder, Instance, Key, Name, Namespace, Seq, Token, Ttl};
 use replica::{Answer, Proposal};
 
