@@ -23,7 +23,7 @@ stage torture --ci torture 'real processes under faults of the network, disks an
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
 stage slow --full 'cargo-test rustdoc deny publish slow-suites consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
 stage interop --full 'interop questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
-stage binaries --full 'builds source fuzz' 'optimized and earlier binaries, cargo install, fuzzing'
+stage binaries --full 'builds source semver fuzz' 'optimized and earlier binaries, cargo install, Rust interfaces, fuzzing'
 stage sweeps --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
 stage exclusive --full 'upgrade guard exclusive-suites monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
@@ -66,6 +66,9 @@ part questions "$browser faketime postgresql prometheus strace" 'tests/monitorin
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build 'build_optimized; tests/released/upgrade --only-build'
 part source 'curl python3-venv root:iproute2' 'tests/pytest tests/system/source'
+# It misses re-exported types, so it checks each crate.
+part semver cargo-semver-checks \
+  'cargo semver-checks --baseline-rev ead7e687 --release-type minor --package=tenure-{lease,api,input,clock,client}'
 part fuzz g++ tests/fuzz/run
 part planted cargo-nextest 'build_simulations; target/checked/leader_sim --planted; target/checked/cluster_sim --planted'
 # A seed that fails is printed: add it to tests/sim/regressions.

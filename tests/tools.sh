@@ -2,7 +2,7 @@
 # Finds and installs what the stages of ./test need. Only Debian packages go outside target/.
 
 # The Rust programs that go into target/tools, with their versions.
-declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.132 [mdbook]=0.5)
+declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.132 [cargo-semver-checks]=0.51.0 [mdbook]=0.5)
 # What the user has to install.
 declare -A instructions=(
   [cargo]=https://rustup.rs
@@ -76,10 +76,11 @@ provide() {
 } >&2
 
 install_tool() { # name, version
-  if has_package micromamba; then
+  # conda-forge lacks cargo-semver-checks.
+  if has_package micromamba && [ "$1" != cargo-semver-checks ]; then
     micromamba create --yes --quiet --prefix "$PWD/target/tools/$1" --override-channels --channel conda-forge "$1=$2"
   else
-    echo "building $1; with micromamba (https://mamba.readthedocs.io), it would be downloaded"
+    echo "building $1; with micromamba (https://mamba.readthedocs.io), most tools are downloaded"
     cargo install --locked --quiet --debug --root "target/tools/$1" "$1@=$2"
   fi
 }
@@ -97,4 +98,4 @@ with_postgresql() ( # version, command
   PATH=$folder/postgresql/bin:$PATH "${@:2}"
 )
 
-export PATH=$PATH:$PWD/target/tools/cargo-nextest/bin:$PWD/target/tools/mdbook/bin:$PWD/target/tools/cargo-deny/bin
+for tool in "${!tools[@]}"; do export PATH=$PATH:$PWD/target/tools/$tool/bin; done

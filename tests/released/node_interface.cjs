@@ -1,7 +1,8 @@
 // usage: node node_interface.cjs PACKAGE
 //
 // Prints what a program may rely on in a package's declarations, one fact a line: each export and
-// public member, each number of arguments that a call accepts, and the required options.
+// public member, each number of arguments that a call accepts, and the required options. It compares
+// no types: only the released programs notice a changed one.
 const path = require("node:path");
 const ts = require("../../clients/node/node_modules/typescript");
 

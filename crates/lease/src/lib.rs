@@ -22,7 +22,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `types`, `time`, `text`, `limits`, [`log`], `command`, `outcome`, `event` | inputs and outputs |
+//! | `types`, `time`, `text`, `limits`, [`batches`], `command`, `outcome`, `event` | inputs and outputs |
 //! | `versions` | which features a cluster may use |
 //! | `table`, `claim_all` | apply a batch |
 //! | `rules`, `overtaken` | decide which commands are refused |

@@ -184,6 +184,7 @@ fn may(role: &str, scoped: bool, ask: &Case) -> bool {
         }
         "auditor" => (inside && reads) || (!scoped && matches!(ask.verb, "members" | "tokens" | "list-all")),
         "operator" => inside || (is_cluster && !scoped),
+        "backup" => ask.verb == "backup",
         other => panic!("no role {other}"),
     }
 }
@@ -440,6 +441,7 @@ mod slow {
             ("reader", false, &everywhere),
             ("operator", false, &everywhere),
             ("auditor", false, &everywhere),
+            ("backup", false, &everywhere),
         ];
         let (mut asked, mut denied) = (0, 0);
         for (role, scoped, scope) in principals {
