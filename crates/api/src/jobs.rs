@@ -1,4 +1,4 @@
-//! The reports of scheduled jobs. They are for display only, and decide nothing about leases.
+//! The reports of scheduled jobs. They decide nothing about leases.
 
 use serde::{Deserialize, Serialize};
 

@@ -55,7 +55,7 @@ pub struct SchedulePlan {
     pub timeout_ms: u64,
     /// If nothing is due: how long to sleep before asking again.
     pub wait_ms: u64,
-    /// The last scheduled time that the caller has been told of.
+    /// The time up to which the caller has had its offers.
     pub after_ms: u64,
     /// Messages for the caller's log.
     pub warnings: Vec<String>,

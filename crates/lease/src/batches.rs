@@ -1,11 +1,12 @@
 //! The table's input: batches of commands. New features add commands, so these types are
 //! `non_exhaustive`.
 
+use crate::job_records::{AttemptDetails, JobChange};
 use crate::keys::Txn;
 use crate::{
-    Change, Claim, ClaimAll, END_COOLDOWN_SINCE, Entity, GrantNext, JOBS_SINCE, KEYS_SINCE, Key,
-    LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, Reason, Report, RevokeWhen, Seq, Successor, Time, Token,
-    Ttl, Unused, Value,
+    Change, Claim, ClaimAll, END_COOLDOWN_SINCE, Entity, GrantNext, JOB_RECORDS_SINCE, JOBS_SINCE,
+    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, Reason, Report, RevokeWhen, Seq,
+    Successor, Time, Token, Ttl, Unused, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply_batch`].
@@ -146,6 +147,24 @@ pub enum Command {
         /// What the runner reports.
         report: Report,
     },
+    /// Like `Report`, with details. Idempotent.
+    ReportAttempt {
+        /// The grant's token.
+        token: Token,
+        /// What the runner reports.
+        report: Report,
+        /// Its reason and its limits.
+        details: Box<AttemptDetails>,
+    },
+    /// Changes the record of a job.
+    ChangeJob {
+        /// The job's key.
+        key: Key,
+        /// The time of the change, in Unix milliseconds.
+        at_ms: u64,
+        /// The change.
+        change: Box<JobChange>,
+    },
     /// Deletes the reports of a job. Idempotent.
     ForgetJob {
         /// The job's key.
@@ -167,6 +186,7 @@ impl Command {
             | Command::ReleaseWithCooldown { token, .. }
             | Command::Transfer { token, .. }
             | Command::Report { token, .. }
+            | Command::ReportAttempt { token, .. }
             | Command::EndCooldown { token }
             | Command::Revoke { token, .. } => Some(*token),
             Command::Claim(_)
@@ -174,6 +194,7 @@ impl Command {
             | Command::GrantNext(_)
             | Command::Pin { .. }
             | Command::Unpin { .. }
+            | Command::ChangeJob { .. }
             | Command::ForgetJob { .. }
             | Command::Txn(_)
             | Command::Reclaim(_)
@@ -200,6 +221,7 @@ impl Command {
             Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
             Command::Report { report, .. } => report.since(),
             Command::ForgetJob { .. } => JOBS_SINCE,
+            Command::ReportAttempt { .. } | Command::ChangeJob { .. } => JOB_RECORDS_SINCE,
             Command::Txn(_) => KEYS_SINCE,
             Command::EndCooldown { .. } => END_COOLDOWN_SINCE,
             Command::Reclaim(_) => RECLAIM_SINCE,

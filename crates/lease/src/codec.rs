@@ -33,6 +33,8 @@
 //!     18  end cooldown           token u64
 //!     19  reclaim namespace      namespace text, token of its last end u64
 //!     20  reclaim keyspace       namespace text, revision i64
+//!     21  report attempt         token u64, report, details
+//!     22  change job  key, time u64 Unix ms, job change
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
@@ -53,6 +55,12 @@
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup, 6 app
 //! report     occurrence text, start u64 Unix ms, flags u8; with flag 1: outcome, ran u64 ms,
 //!            exit code: option u8; with flag 2: cron text, zone text
+//! details    reported u64 Unix ms, reason: option text, time limit: option u64 ms,
+//!            limit on attempts: option u32, once each u8, respelled u8
+//! job change u8 = 1: register  cron text, zone text, respelled u8
+//!            u8 = 2: pause     principal text
+//!            u8 = 3: resume
+//!            u8 = 4: run       occurrence text, scheduled u64 Unix ms, principal text
 //! outcome    u8: 0 succeeded, 1 failed, 2 terminated, 3 timed out, 4 wait timed out
 //! branch     count u32, count x compare; twice (success, failure): count u32, count x operation
 //! compare    key bytes, end bytes, relation u8 (0 =, 1 >, 2 <, 3 ≠), target u8, and its operand:

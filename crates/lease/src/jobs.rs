@@ -1,8 +1,8 @@
 //! The reports of scheduled jobs: who ran which occurrence, when, and how it ended.
 //!
 //! A *job* is a lease name, and an *attempt* is one run under a grant of that lease. The runner
-//! reports an attempt when it starts, and again when it ends. Reports are for display only: no rule
-//! reads them, and their times come from the runner's wall clock. They are kept apart from the
+//! reports an attempt when it starts, and again when it ends. No rule of leases
+//! reads reports, and their times come from the runner's wall clock. They are kept apart from the
 //! records, so that they outlast the job's markers and the history (docs/internals/adr/0029).
 //!
 //! * The first reported end of an attempt stays, so reports may repeat or arrive out of order.
@@ -10,136 +10,26 @@
 //! * A namespace has at most [`JOBS_MAX`] jobs, and a reserve. A job stays until an operator
 //!   forgets it, because a retired job looks like an overdue one.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
 use crate::error::broken;
+use crate::job_records::{AttemptDetails, JobChange, JobRecord, RunRequest};
 use crate::record::{Lease, Slot};
 use crate::{
-    Filter, Holder, JOB_ATTEMPTS_MAX, JOBS_MAX, JOBS_RESERVE, JOBS_SINCE, Key, NAMESPACES_MAX, Name,
-    Namespace, Outcome, Refusal, Resource, SCHEDULES_SINCE, Table, Token,
+    Attempt, Filter, Holder, JOB_ATTEMPTS_MAX, JOB_RECORDS_SINCE, JOBS_MAX, JOBS_RESERVE, Key,
+    NAMESPACES_MAX, Name, Namespace, Outcome, Refusal, Report, Resource, Table, Token,
 };
 
-/// What separates a job's name from an occurrence's key in the name of a marker.
-pub const MARKER_INFIX: &str = "/for/";
-
-/// What a runner reports about an attempt.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
-    /// The occurrence's key.
-    pub occurrence: Name,
-    /// When the attempt started, in Unix milliseconds.
-    pub started_at_ms: u64,
-    /// How it ended. `None` in the report of its start.
-    pub end: Option<AttemptEnd>,
-    /// The job's schedule, if its runner has one.
-    pub schedule: Option<Box<ScheduleText>>,
-}
-
-/// A schedule as the server has normalized it. The table does not interpret it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ScheduleText {
-    /// The cron expression.
-    pub cron: Name,
-    /// The time zone.
-    pub zone: Name,
-}
-
-impl Report {
-    /// Whether its token is that of the occurrence's marker, because the runner never got the job's lease.
-    pub fn is_under_marker(&self) -> bool {
-        self.end.is_some_and(|end| end.outcome == AttemptOutcome::WaitTimedOut)
-    }
-
-    /// The first `cluster_version` that can store it.
-    pub(crate) fn since(&self) -> u32 {
-        let has_timed_out =
-            self.is_under_marker() || self.end.is_some_and(|end| end.outcome == AttemptOutcome::TimedOut);
-        if has_timed_out || self.schedule.is_some() { SCHEDULES_SINCE } else { JOBS_SINCE }
-    }
-
-    /// The name of its job, given the lease of its token.
-    fn job_name(&self, lease: &str) -> Name {
-        let job =
-            lease.strip_suffix(self.occurrence.as_str()).and_then(|rest| rest.strip_suffix(MARKER_INFIX));
-        job.filter(|_| self.is_under_marker())
-            .and_then(|job| Name::parse(job).ok())
-            .unwrap_or_else(|| Name::unchecked(lease))
-    }
-}
-
-/// How an attempt ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AttemptEnd {
-    /// Whether it succeeded.
-    pub outcome: AttemptOutcome,
-    /// How long it ran.
-    pub ran_ms: u64,
-    /// The command's exit code, if it has one.
-    pub exit_code: Option<u8>,
-}
-
-/// Whether an attempt succeeded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AttemptOutcome {
-    /// It finished its work.
-    Succeeded,
-    /// It ended by itself, with an error.
-    Failed,
-    /// It was stopped or interrupted.
-    Terminated,
-    /// It was stopped at its longest run time.
-    TimedOut,
-    /// It never started, because its wait for the job's lease timed out.
-    WaitTimedOut,
-}
-
-impl AttemptOutcome {
-    /// All outcomes. The position of each is its stored number.
-    pub const KNOWN: &[AttemptOutcome] = &[
-        AttemptOutcome::Succeeded,
-        AttemptOutcome::Failed,
-        AttemptOutcome::Terminated,
-        AttemptOutcome::TimedOut,
-        AttemptOutcome::WaitTimedOut,
-    ];
-
-    /// The outcome's name in the API.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            AttemptOutcome::Succeeded => "succeeded",
-            AttemptOutcome::Failed => "failed",
-            AttemptOutcome::Terminated => "terminated",
-            AttemptOutcome::TimedOut => "timed_out",
-            AttemptOutcome::WaitTimedOut => "wait_timed_out",
-        }
-    }
-}
-
-/// One run of a job.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Attempt {
-    /// The token of the grant under which it ran. It identifies and orders the attempts.
-    pub token: Token,
-    /// The holder of that grant.
-    pub holder: Holder,
-    /// The runner's last report.
-    pub report: Report,
-}
-
-impl Attempt {
-    /// Whether its runner has reported a success.
-    pub fn has_succeeded(&self) -> bool {
-        self.report.end.is_some_and(|end| end.outcome == AttemptOutcome::Succeeded)
-    }
-}
-
-/// The retained attempts of one job.
+/// The retained attempts of one job, and its record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Job {
-    /// Newest first, and never empty. An item beyond [`JOB_ATTEMPTS_MAX`] is the last success.
+    /// Newest first. An item beyond [`JOB_ATTEMPTS_MAX`] is the last success.
     pub(crate) attempts: Vec<Attempt>,
+    /// `None` until the job's first change at cluster version 12. A job has this, or attempts.
+    pub(crate) record: Option<Box<JobRecord>>,
 }
 
 impl Job {
@@ -151,6 +41,58 @@ impl Job {
     /// The newest attempt that succeeded, however many have failed since.
     pub fn last_success(&self) -> Option<&Attempt> {
         self.attempts.iter().find(|attempt| attempt.has_succeeded())
+    }
+
+    /// The job's record. If it has none yet, its attempts imply one.
+    pub fn record(&self) -> Cow<'_, JobRecord> {
+        if let Some(record) = &self.record {
+            return Cow::Borrowed(record);
+        }
+        let mut record = JobRecord::default();
+        for attempt in self.attempts.iter().rev() {
+            let details = AttemptDetails::guess(&attempt.report);
+            record.follow_runner(&attempt.report, &details);
+            record.count(attempt, true);
+            record.details.insert(attempt.token, details);
+        }
+        Cow::Owned(record)
+    }
+
+    /// The request in its record. Unlike [`Job::record`], this is always cheap.
+    pub fn request(&self) -> Option<&RunRequest> {
+        self.record.as_ref()?.request.as_ref()
+    }
+
+    fn take_record(&mut self) -> Box<JobRecord> {
+        self.record.take().unwrap_or_else(|| Box::new(self.record().into_owned()))
+    }
+
+    fn attempt(&self, token: Token) -> Option<&Attempt> {
+        self.attempts.iter().find(|attempt| attempt.token == token)
+    }
+
+    /// Like [`Job::add`], and updates the record.
+    fn add_to_record(&mut self, attempt: &Attempt, details: AttemptDetails) {
+        let mut record = self.take_record();
+        // Waits that time out can displace a long run from the attempts, but not from its summary.
+        let summarized = record.occurrences.iter().map(|it| &it.last).find(|it| it.token == attempt.token);
+        let earlier_end = summarized.or(self.attempt(attempt.token)).map(|it| it.report.end);
+        self.add(attempt.clone());
+        let is_news = match earlier_end {
+            Some(end) => end.is_none() && attempt.report.end.is_some(),
+            // An attempt that is too old to be kept may have been counted.
+            None => self.attempt(attempt.token).is_some(),
+        };
+        if is_news {
+            if earlier_end.is_none() && self.attempts[0].token == attempt.token {
+                record.follow_runner(&attempt.report, &details);
+            }
+            record.count(attempt, earlier_end.is_none());
+            record.details.insert(attempt.token, details);
+        }
+        let is_summarized = |token| record.occurrences.iter().any(|it| it.last.token == token);
+        record.details.retain(|token, _| self.attempt(*token).is_some() || is_summarized(*token));
+        self.record = Some(record);
     }
 
     pub(crate) fn add(&mut self, attempt: Attempt) {
@@ -172,7 +114,7 @@ type NamespaceJobs = BTreeMap<Name, Arc<Job>>;
 pub struct Jobs(Arc<BTreeMap<Namespace, Arc<NamespaceJobs>>>);
 
 impl Jobs {
-    /// The job with this name, if it has reports.
+    /// The job with this name, if it has reports or is registered.
     pub fn get(&self, namespace: &Namespace, name: &str) -> Option<&Arc<Job>> {
         self.0.get(namespace)?.get(name)
     }
@@ -236,9 +178,10 @@ impl Jobs {
         Err(Refusal::Full { what, limit: limit as u64 })
     }
 
-    pub(crate) fn add(&mut self, key: Key, attempt: Attempt) {
+    /// The job with this key, which is created if necessary.
+    pub(crate) fn entry(&mut self, key: Key) -> &mut Job {
         let jobs = Arc::make_mut(Arc::make_mut(&mut self.0).entry(key.namespace).or_default());
-        Arc::make_mut(jobs.entry(key.name).or_default()).add(attempt);
+        Arc::make_mut(jobs.entry(key.name).or_default())
     }
 
     pub(crate) fn forget(&mut self, key: &Key) {
@@ -268,18 +211,55 @@ impl Table {
             return Err(self.unknown_token(token));
         };
         let namespace = &self.spaces.get(lease.space).namespace;
-        let name = report.job_name(lease.name());
+        self.validate_job_capacity(namespace, &report.job_name(lease.name()))
+    }
+
+    /// Checks that the job exists, or that the limits leave room for it.
+    ///
+    /// # Errors
+    /// [`Refusal::Full`].
+    pub fn validate_job_capacity(&self, namespace: &Namespace, name: &Name) -> Result<(), Refusal> {
         let may_use_reserve = || self.has_reserves() && self.has_few_jobs(namespace, name.as_str());
         self.jobs.validate_capacity(namespace, name.as_str(), may_use_reserve)
     }
 
-    pub(crate) fn report(&mut self, slot: Slot, token: Token, report: &Report) -> Outcome {
+    pub(crate) fn validate_job_change(&self, key: &Key, change: &JobChange) -> Result<(), Refusal> {
+        match change {
+            JobChange::Register { .. } => self.validate_job_capacity(&key.namespace, &key.name),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn change_job(&mut self, key: &Key, at_ms: u64, change: &JobChange) -> Outcome {
+        let exists = self.jobs.get(&key.namespace, key.name.as_str()).is_some();
+        if exists || matches!(change, JobChange::Register { .. }) {
+            let job = self.jobs.entry(key.clone());
+            let mut record = job.take_record();
+            record.change(change.clone(), at_ms);
+            job.record = Some(record);
+        }
+        Outcome::Done
+    }
+
+    pub(crate) fn report(
+        &mut self,
+        slot: Slot,
+        token: Token,
+        report: &Report,
+        details: Option<&AttemptDetails>,
+    ) -> Outcome {
         let Some(holder) = self.holder_of(self.lease(slot), token) else {
             broken("a validated report has no grant")
         };
         let mut key = self.key(slot);
         key.name = report.job_name(key.name.as_str());
-        self.jobs.add(key, Attempt { token, holder, report: report.clone() });
+        let attempt = Attempt { token, holder, report: report.clone() };
+        let job = self.jobs.entry(key);
+        if self.settings.cluster_version < JOB_RECORDS_SINCE {
+            job.add(attempt);
+        } else {
+            job.add_to_record(&attempt, details.cloned().unwrap_or_else(|| AttemptDetails::guess(report)));
+        }
         Outcome::Done
     }
 

@@ -28,7 +28,7 @@
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `application`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
-//! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `jobs` | the state |
+//! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `attempt`, `jobs`, [`job_records`] | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
@@ -38,6 +38,7 @@
 
 mod access;
 mod application;
+mod attempt;
 pub mod batches;
 mod check;
 mod claim_all;
@@ -51,6 +52,7 @@ mod event;
 mod expiry;
 mod history;
 mod invitation;
+pub mod job_records;
 mod jobs;
 mod key_reads;
 mod key_writes;
@@ -85,6 +87,7 @@ mod versions;
 mod views;
 
 pub use access::*;
+pub use attempt::*;
 pub use command::*;
 pub use compat::*;
 pub use error::*;

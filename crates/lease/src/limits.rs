@@ -46,6 +46,10 @@ pub const HISTORY_MAX: usize = 10_000;
 pub const JOBS_MAX: usize = 10_000;
 /// The most recent attempts that a job keeps, besides its last success.
 pub const JOB_ATTEMPTS_MAX: usize = 32;
+/// The number of occurrences of which a job keeps a summary.
+pub const JOB_OCCURRENCES_MAX: usize = 32;
+/// The number of pauses that a job remembers.
+pub(crate) const JOB_PAUSES_MAX: usize = 8;
 /// Leases in one namespace, unless it sets another number. Free names with pins and cooldowns
 /// count.
 pub const LEASES_MAX_DEFAULT: u64 = 2_000_000;

@@ -119,7 +119,10 @@ impl Table {
             Command::EndCooldown { token } => self.validate_end_cooldown(lease, *token),
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
             Command::Unpin { .. } | Command::ForgetJob { .. } => Ok(()),
-            Command::Report { token, report } => self.validate_report(lease, *token, report),
+            Command::Report { token, report } | Command::ReportAttempt { token, report, .. } => {
+                self.validate_report(lease, *token, report)
+            }
+            Command::ChangeJob { key, change, .. } => self.validate_job_change(key, change),
             Command::Reclaim(unused) => self.validate_reclaim(unused),
             Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
             Command::Initialize { .. } if self.revision.0 == 0 => Ok(()),

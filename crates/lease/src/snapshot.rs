@@ -20,6 +20,7 @@
 //!     7* credentials count u32, count x (id u64, credential), sorted by id
 //!     8* jobs        count u32, count x (key, token u64, holder text, report): the attempts, by key,
 //!                    newest first. Only from cluster version 6 on
+//!    13* job records count u32, count x (key, job record), by key. Only from cluster version 12 on
 //!     3  namespaces  count u32, count x text: those with records, sorted, numbered from 0
 //!     4* leases      count u32, count x lease, sorted by slot
 //!     5* ends        count u32, count x history item, by namespace, oldest first
@@ -50,6 +51,13 @@
 //! why           u8: 0 expired, 1 unconfirmed, 2 released, 3 transferred,
 //!               4 revoked (followed by a text), 5 restored
 //! history item  namespace u32, slot u32, u8: 1 = that slot's last end, 0 = an end follows
+//! job record    option registration, count u32, count x pause, option request, count u32,
+//!               count x summary, forgotten: option (occurrence text, start u64), count u32,
+//!               count x (token u64, details), by token. Its times are Unix ms
+//! registration  cron text, zone text, since u64, registered: option u64
+//! pause         principal text, start u64, end: option u64
+//! request       occurrence text, scheduled u64, principal text, time u64, attempts u32, failures u32
+//! summary       attempts u32, failures u32, succeeded u8, token u64, holder text, report
 //! entry         value bytes, create revision i64, mod revision i64, version i64,
 //!               lease: option (id i64, token u64)
 //! ```
@@ -67,6 +75,7 @@
 //! * the contents violate an invariant of the table
 
 mod decode;
+mod job_records;
 mod jobs;
 mod keys;
 mod record;
@@ -96,6 +105,7 @@ const KEYS: u8 = 9;
 const KEYSPACE: u8 = 10;
 const KEY_ENTRIES: u8 = 11;
 const KEY_CHANGES: u8 = 12;
+const JOB_RECORDS: u8 = 13;
 
 /// A section is closed once it reaches this many bytes.
 const SECTION_BYTES: usize = 248 * 1024;
@@ -155,8 +165,15 @@ impl FrozenTable {
             .jobs
             .iter()
             .flat_map(|(space, name, job)| job.attempts.iter().map(move |it| (space, name, it)));
-        let first =
-            first.chain(packed(JOBS, attempts, |writer, it| writer.attempt(it))).chain([self.namespaces()]);
+        let records =
+            self.jobs.iter().filter_map(|(space, name, job)| Some((space, name, job.record.as_deref()?)));
+        let records = packed_within(job_records::SECTION_BYTES, JOB_RECORDS, records, |writer, it| {
+            writer.job_record(it)
+        });
+        let first = first
+            .chain(packed(JOBS, attempts, |writer, it| writer.attempt(it)))
+            .chain(records)
+            .chain([self.namespaces()]);
         let leases = walk(&self.pages);
         let leases =
             packed(LEASES, leases, |writer, (slot, lease)| writer.lease(slot, self.rank(lease.space), lease));

@@ -220,7 +220,11 @@ impl Table {
             Command::EndCooldown { token } => self.revoke_cooldown(existing(slot), *token, step),
             Command::Pin { key, entity, why } => self.pin(slot, key, entity, why, step),
             Command::Unpin { key, entity } => self.unpin(slot, key, entity, step),
-            Command::Report { token, report } => self.report(existing(slot), *token, report),
+            Command::Report { token, report } => self.report(existing(slot), *token, report, None),
+            Command::ReportAttempt { token, report, details } => {
+                self.report(existing(slot), *token, report, Some(details))
+            }
+            Command::ChangeJob { key, at_ms, change } => self.change_job(key, *at_ms, change),
             Command::ForgetJob { key } => {
                 self.jobs.forget(key);
                 Outcome::Done

@@ -37,8 +37,10 @@ pub const INVITATIONS_SINCE: u32 = 10;
 pub const SCHEDULES_SINCE: u32 = 10;
 /// The first `cluster_version` with direct acquires, which take a free lease in one entry.
 pub const DIRECT_SINCE: u32 = 11;
+/// The first `cluster_version` in which a job has a [record](crate::job_records).
+pub const JOB_RECORDS_SINCE: u32 = 12;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = DIRECT_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = JOB_RECORDS_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -46,6 +48,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = DIRECT_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        JOB_RECORDS_SINCE.. => 11,
         DIRECT_SINCE.. => 10,
         INVITATIONS_SINCE.. => 9,
         RECLAIM_SINCE.. => 8,

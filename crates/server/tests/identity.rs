@@ -55,9 +55,9 @@ fn cases() -> Vec<Case> {
         cluster("change", (REVOKE, None), None),
     ]);
     for namespace in [None, Some("mine"), Some("theirs")] {
-        for call in ["list", "count", "search", "queues", "jobs"] {
+        for call in ["list", "count", "search", "queues", "jobs", "job_records"] {
             let verb = if call == "count" { call } else { "list" };
-            let path = format!("/v1/{}", if call == "list" { "leases" } else { call });
+            let path = format!("/v1/{}", call.replace("list", "leases").replace("job_", "jobs/"));
             let query = namespace.map_or(String::new(), |namespace| format!("?namespace={namespace}"));
             let mut body = json!({});
             if let Some(namespace) = namespace {
@@ -110,7 +110,9 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     }
     let schedule = with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 0, "started_ms": 0}));
     let line = format!("GET /v1/schedule?{query}&cron=@daily&zone=UTC&now_ms=0&started_ms=0");
-    put("read", None, (line, None), "schedule", schedule);
+    for (call, path) in [("schedule", "schedule"), ("plan", "jobs/plan"), ("may_start", "jobs/may-start")] {
+        put("read", None, (line.replace("schedule", path), None), call, schedule.clone());
+    }
     let token = json!({"token": "999"});
     for verb in ["extend", "release"] {
         let body = with(token.clone());
@@ -159,7 +161,17 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     put("read", None, (format!("GET /v1/jobs?{query}"), None), "jobs", of.clone());
     put("manage", None, ("POST /v1/jobs/forget".to_owned(), Some(of.clone())), "forget_job", of.clone());
     let report = with(json!({"token": "999", "instance": "7", "occurrence": "k", "started_at_ms": 1}));
-    put("hold", None, ("POST /v1/report".to_owned(), Some(report.clone())), "report", report);
+    put("hold", None, ("POST /v1/report".to_owned(), Some(report.clone())), "report", report.clone());
+    put("read", None, (format!("GET /v1/jobs/records?{query}"), None), "job_records", of.clone());
+    for (right, path, call, body) in [
+        ("hold", "report", "report_attempt", json!({"report": report})),
+        ("hold", "register", "register_job", with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 1}))),
+        ("hold", "run", "run_job", of.clone()),
+        ("pause", "pause", "pause_job", with(json!({"paused": true}))),
+        ("pause", "pause", "pause_job", with(json!({"paused": false}))),
+    ] {
+        put(right, None, (format!("POST /v1/jobs/{path}"), Some(body.clone())), call, body);
+    }
     cases
 }
 
@@ -173,6 +185,7 @@ fn may(role: &str, scoped: bool, ask: &Case) -> bool {
     let holds = matches!(ask.verb, "claim" | "hold" | "release-any");
     let mysqls = inside && matches!(ask.name, Some("mysql" | "mysql/backup"));
     match role {
+        "app" | "app-admin" if ask.verb == "pause" => mysqls,
         // Its reads of many leases are filtered: see app_role.rs.
         "app" if ask.name.is_none() => inside && reads && ask.verb != "usage",
         "app" => mysqls && matches!(ask.verb, "claim" | "hold" | "revoke" | "read"),

@@ -84,6 +84,13 @@ impl Machine {
             | Call::Transfer(wire::Transfer { namespace, name, token, instance, .. }) => {
                 self.resolve_public(namespace, name, *token, instance);
             }
+            Call::ReportAttempt(call) => {
+                if let wire::Report { namespace, name, token, instance: Some(instance), .. } =
+                    &mut *call.report
+                {
+                    self.resolve_public(namespace, name, *token, instance);
+                }
+            }
             Call::Bulk(steps) => {
                 for step in steps {
                     self.assign_to_step(step);

@@ -8,8 +8,12 @@ mod macros;
 
 pub mod binary;
 mod frames;
+mod job_records;
+mod plans;
 
 pub use frames::{ClientFrame, ServerFrame};
+pub use job_records::*;
+pub use plans::*;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -83,6 +87,20 @@ calls! {
     /// Cancels a wait, an acquire or a watch. Answered by `cancelled`; the cancelled call gets no
     /// further reply, unless it is a direct acquire.
     Cancel(Cancel) -> Cancelled, read;
+    /// The successor of `schedule`. Answered by `plan`.
+    Plan(Box<GetPlan>) -> Plan, read;
+    /// Answered by `verdict`.
+    MayStart(Box<GetPlan>) -> Verdict, read;
+    /// Answered by `done`.
+    RegisterJob(RegisterJob) -> Done, write, deadline_ms;
+    /// The successor of `report`. Answered by `done`.
+    ReportAttempt(ReportAttempt) -> Done, write, deadline_ms;
+    /// The successor of `jobs`. Answered by `job_records`.
+    JobRecords(ListJobs) -> JobRecords, read;
+    /// Answered by `requested`.
+    RunJob(RunJob) -> Requested, write, deadline_ms;
+    /// Answered by `done`.
+    PauseJob(PauseJob) -> Done, write, deadline_ms;
 }
 
 replies! {
@@ -96,7 +114,7 @@ replies! {
     Released(Released),
     /// The reply to revoke: the grant ends at its deadline.
     Ending(Ending),
-    /// The reply to pin, unpin, report and forget_job.
+    /// The reply to a change that has no result.
     Done,
     /// The reply to wait.
     Free(Free),
@@ -135,6 +153,14 @@ replies! {
     Bulk(Vec<Reply>),
     /// The reply to cancel.
     Cancelled,
+    /// The reply to plan.
+    Plan(Plan),
+    /// The reply to may_start.
+    Verdict(StartVerdict),
+    /// The reply to job_records.
+    JobRecords(JobRecordPage),
+    /// The reply to run_job.
+    Requested(RequestedRun),
 }
 
 impl From<AnyClaim> for Call {

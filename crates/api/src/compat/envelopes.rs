@@ -1,6 +1,6 @@
 //! The calls, replies and frames of version 0.1.3, which [`crate::wire`] exports.
 
-#![allow(unreachable_patterns, reason = "the wildcards are for later calls and replies")]
+#![allow(unreachable_patterns, reason = "the wildcards are for later variants")]
 
 use super::{NewerMessage, each, optional, try_each};
 use crate::calls as current;

@@ -35,6 +35,8 @@ const TXN: u8 = 17;
 const END_COOLDOWN: u8 = 18;
 const RECLAIM_NAMESPACE: u8 = 19;
 const RECLAIM_KEYSPACE: u8 = 20;
+const REPORT_ATTEMPT: u8 = 21;
+const CHANGE_JOB: u8 = 22;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -163,6 +165,16 @@ impl Writer<'_> {
                 self.u64(token.as_u64());
                 self.report(report);
             }
+            Command::ReportAttempt { token, report, details } => {
+                self.u64(token.as_u64());
+                self.report(report);
+                self.details(details);
+            }
+            Command::ChangeJob { key, at_ms, change } => {
+                self.key(key);
+                self.u64(*at_ms);
+                self.job_change(change);
+            }
             Command::ForgetJob { key } => self.key(key),
             Command::Txn(txn) => self.txn(txn),
             Command::Reclaim(Unused::Namespace { namespace, last }) => {
@@ -237,6 +249,8 @@ fn kind_of(command: &Command) -> u8 {
         Command::Initialize { .. } => INITIALIZE,
         Command::Report { .. } => REPORT,
         Command::ForgetJob { .. } => FORGET_JOB,
+        Command::ReportAttempt { .. } => REPORT_ATTEMPT,
+        Command::ChangeJob { .. } => CHANGE_JOB,
         Command::Txn(_) => TXN,
         Command::EndCooldown { .. } => END_COOLDOWN,
         Command::Reclaim(Unused::Namespace { .. }) => RECLAIM_NAMESPACE,
@@ -248,7 +262,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=RECLAIM_KEYSPACE).contains(&kind) {
+        if !(CLAIM..=CHANGE_JOB).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -291,6 +305,16 @@ impl Reader<'_> {
             INITIALIZE => Command::Initialize { cluster_version: self.u32()? },
             REPORT => Command::Report { token: self.token()?, report: self.report()? },
             FORGET_JOB => Command::ForgetJob { key: self.key()? },
+            REPORT_ATTEMPT => Command::ReportAttempt {
+                token: self.token()?,
+                report: self.report()?,
+                details: Box::new(self.details()?),
+            },
+            CHANGE_JOB => Command::ChangeJob {
+                key: self.key()?,
+                at_ms: self.u64()?,
+                change: Box::new(self.job_change()?),
+            },
             TXN => Command::Txn(self.txn()?),
             END_COOLDOWN => Command::EndCooldown { token: self.token()? },
             RECLAIM_NAMESPACE => Command::Reclaim(Unused::Namespace {

@@ -1,11 +1,18 @@
-//! Encodes and decodes the report of a job's attempt. The parent module describes the format.
+//! Encodes and decodes the reports and changes of jobs. The parent module describes the format.
 
 use crate::codec::{Reader, Writer};
-use crate::{AttemptEnd, AttemptOutcome, DecodeError, Name, Report, ScheduleText};
+use crate::job_records::{AttemptDetails, JobChange};
+use crate::{AttemptEnd, AttemptOutcome, DecodeError, Name, Reason, Report, ScheduleText};
 
 /// The flags of a report.
 const ENDED: u8 = 1;
 const SCHEDULED: u8 = 2;
+
+/// The kinds of changes.
+const REGISTER: u8 = 1;
+const PAUSE: u8 = 2;
+const RESUME: u8 = 3;
+const RUN: u8 = 4;
 
 impl Writer<'_> {
     pub(crate) fn report(&mut self, report: &Report) {
@@ -18,8 +25,42 @@ impl Writer<'_> {
             self.option(end.exit_code, Writer::u8);
         }
         if let Some(schedule) = &report.schedule {
-            self.text(schedule.cron.as_str());
-            self.text(schedule.zone.as_str());
+            self.schedule(schedule);
+        }
+    }
+
+    pub(crate) fn schedule(&mut self, schedule: &ScheduleText) {
+        self.text(schedule.cron.as_str());
+        self.text(schedule.zone.as_str());
+    }
+
+    pub(crate) fn details(&mut self, details: &AttemptDetails) {
+        self.u64(details.reported_at_ms);
+        self.option(details.reason.as_ref().map(Reason::as_str), Writer::text);
+        self.option(details.max_time_ms, Writer::u64);
+        self.option(details.attempts_max, Writer::u32);
+        self.u8(details.is_once_each.into());
+        self.u8(details.is_respelled.into());
+    }
+
+    pub(crate) fn job_change(&mut self, change: &JobChange) {
+        match change {
+            JobChange::Register { schedule, is_respelled } => {
+                self.u8(REGISTER);
+                self.schedule(schedule);
+                self.u8(u8::from(*is_respelled));
+            }
+            JobChange::Pause { by } => {
+                self.u8(PAUSE);
+                self.text(by.as_str());
+            }
+            JobChange::Resume => self.u8(RESUME),
+            JobChange::Run { occurrence, scheduled_at_ms, by } => {
+                self.u8(RUN);
+                self.text(occurrence.as_str());
+                self.u64(*scheduled_at_ms);
+                self.text(by.as_str());
+            }
         }
     }
 }
@@ -33,13 +74,36 @@ impl Reader<'_> {
             return self.damaged_before(1);
         }
         let end = (flags & ENDED != 0).then(|| self.attempt_end()).transpose()?;
-        let schedule =
-            || Ok(Box::new(ScheduleText { cron: self.text(Name::stored)?, zone: self.text(Name::stored)? }));
-        Ok(Report {
-            occurrence,
-            started_at_ms,
-            end,
-            schedule: (flags & SCHEDULED != 0).then(schedule).transpose()?,
+        let schedule = (flags & SCHEDULED != 0).then(|| self.schedule().map(Box::new)).transpose()?;
+        Ok(Report { occurrence, started_at_ms, end, schedule })
+    }
+
+    pub(crate) fn schedule(&mut self) -> Result<ScheduleText, DecodeError> {
+        Ok(ScheduleText { cron: self.text(Name::stored)?, zone: self.text(Name::stored)? })
+    }
+
+    pub(crate) fn details(&mut self) -> Result<AttemptDetails, DecodeError> {
+        Ok(AttemptDetails {
+            reported_at_ms: self.u64()?,
+            reason: self.option(|reader| reader.text(Reason::stored))?,
+            max_time_ms: self.option(Reader::u64)?,
+            attempts_max: self.option(Reader::u32)?,
+            is_once_each: self.flag()?,
+            is_respelled: self.flag()?,
+        })
+    }
+
+    pub(crate) fn job_change(&mut self) -> Result<JobChange, DecodeError> {
+        Ok(match self.u8()? {
+            REGISTER => JobChange::Register { schedule: self.schedule()?, is_respelled: self.flag()? },
+            PAUSE => JobChange::Pause { by: self.text(Reason::stored)? },
+            RESUME => JobChange::Resume,
+            RUN => JobChange::Run {
+                occurrence: self.text(Name::stored)?,
+                scheduled_at_ms: self.u64()?,
+                by: self.text(Reason::stored)?,
+            },
+            _ => return self.damaged_before(1),
         })
     }
 

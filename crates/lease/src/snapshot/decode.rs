@@ -8,8 +8,8 @@ use crate::record::{Lease, NamespaceId, Slot};
 use crate::snapshot::keys::KeysDecoder;
 use crate::snapshot::record::{ITEM_BYTES_MIN, LEASE_BYTES_MIN};
 use crate::snapshot::{
-    CREDENTIALS, ENDS, HEAD, JOBS, KEY_CHANGES, KEY_ENTRIES, KEYS, KEYSPACE, LEASES, NAMESPACES, SETTINGS,
-    TAIL, VERSION, jobs,
+    CREDENTIALS, ENDS, HEAD, JOB_RECORDS, JOBS, KEY_CHANGES, KEY_ENTRIES, KEYS, KEYSPACE, LEASES, NAMESPACES,
+    SETTINGS, TAIL, VERSION, job_records, jobs,
 };
 use crate::tokens::TokenState;
 use crate::versions::format_for;
@@ -32,6 +32,8 @@ struct Decoder {
     spaces: Vec<(NamespaceId, Vec<Slot>)>,
     /// The key of the attempt read last.
     last_job: Option<Key>,
+    /// The key of the job whose record was read last.
+    last_job_record: Option<Key>,
     keys: KeysDecoder,
     next_slot: Slot,
     leases: u64,
@@ -79,6 +81,7 @@ impl Decoder {
             SETTINGS => self.settings(version, &mut reader)?,
             CREDENTIALS => self.credentials(&mut reader)?,
             JOBS => jobs::decode(&mut reader, &mut self.table, &mut self.last_job)?,
+            JOB_RECORDS => job_records::decode(&mut reader, &mut self.table, &mut self.last_job_record)?,
             NAMESPACES => self.namespaces(&mut reader)?,
             LEASES => self.leases(&mut reader)?,
             ENDS => self.ends(&mut reader)?,
@@ -314,8 +317,9 @@ fn follows(last: u8, tag: u8) -> bool {
         (last, tag),
         (0, HEAD)
             | (HEAD, SETTINGS)
-            | (SETTINGS | CREDENTIALS, CREDENTIALS | JOBS | NAMESPACES)
-            | (JOBS, JOBS | NAMESPACES)
+            | (SETTINGS | CREDENTIALS, CREDENTIALS | JOBS | JOB_RECORDS | NAMESPACES)
+            | (JOBS, JOBS)
+            | (JOBS | JOB_RECORDS, JOB_RECORDS | NAMESPACES)
             | (NAMESPACES | LEASES, LEASES | ENDS | KEYS | TAIL)
             | (ENDS, ENDS | KEYS | TAIL)
             | (KEYS, KEYSPACE | TAIL)
@@ -329,7 +333,7 @@ fn name_of(tag: u8) -> &'static str {
         HEAD => "a snapshot's head section",
         SETTINGS => "a snapshot's settings section",
         CREDENTIALS => "a snapshot's credentials section",
-        JOBS => "a snapshot's jobs section",
+        JOBS | JOB_RECORDS => "a snapshot's jobs section",
         NAMESPACES => "a snapshot's namespaces section",
         LEASES => "a snapshot's leases section",
         ENDS => "a snapshot's history section",

@@ -42,7 +42,7 @@ pub(super) fn decode(
         if !fits || !is_supported || token >= table.next_token || last.as_ref() > Some(&key) {
             return reader.damaged();
         }
-        table.jobs.add(key.clone(), attempt);
+        table.jobs.entry(key.clone()).add(attempt);
         // The job has dropped an attempt that no table would have kept.
         if oldest(table) != Some(token) {
             return reader.damaged();

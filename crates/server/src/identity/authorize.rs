@@ -23,6 +23,8 @@
 //! * *Namespace*: the principal's namespace, or all namespaces if it has none.
 //! * *Cluster*: allowed only for a principal without a namespace.
 //!
+//! Registering or running a job needs the right to claim its lease. A pause also needs that to revoke.
+//!
 //! A keyspace has no rights by prefix. Readers and auditors may read the keys of their namespace, and
 //! app-admins and operators may also write them. Apps and units may do neither. Nor may they change a
 //! lease that is named like an etcd lease, even if it is under their prefix: an application called
@@ -80,10 +82,15 @@ fn fits(operation: Operation, scope: Scope<'_>) -> bool {
 /// Whether the role may perform the operation on anything.
 fn has_operation(role: Role, operation: Operation) -> bool {
     use Operation::{Backup, Claim, Count, EndCooldown, Extend, List, ReadKeys, Release, Revoke, Transfer};
+    if matches!(operation, Operation::PauseJob | Operation::ResumeJob) && !has_operation(role, Revoke) {
+        return false;
+    }
     let is_read = operation.is_read();
     match role {
         Role::App => {
-            is_read || matches!(operation, Claim | Extend | Release | Transfer | Revoke | EndCooldown)
+            is_read
+                || operation.steers_job()
+                || matches!(operation, Claim | Extend | Release | Transfer | Revoke | EndCooldown)
         }
         Role::Unit => operation.is_holders() || (is_read && !matches!(operation, List | Count)),
         Role::Reader => is_read || operation == ReadKeys,

@@ -48,6 +48,14 @@ operations! {
     Unpin = "unpin";
     /// Delete the reports of a job.
     ForgetJob = "forget the job";
+    /// Set the schedule of a job.
+    RegisterJob = "register the job";
+    /// Request a run of a job.
+    RunJob = "run the job";
+    /// Stop the starts of a job.
+    PauseJob = "pause the job";
+    /// End the pause of a job.
+    ResumeJob = "resume the job";
     /// Wait until a lease is free.
     Wait = "wait";
     /// Read one lease.
@@ -118,7 +126,15 @@ impl Operation {
     /// Whether this is an operation of a holder.
     pub(super) fn is_holders(self) -> bool {
         use Operation::{Claim, Extend, Release, ReleaseAny, Transfer, TransferAny};
-        matches!(self, Claim | Extend | Release | ReleaseAny | Transfer | TransferAny)
+        matches!(self, Claim | Extend | Release | ReleaseAny | Transfer | TransferAny) || self.steers_job()
+    }
+
+    /// Whether this operation changes when a job runs. It needs the right to claim the job's lease.
+    pub(super) fn steers_job(self) -> bool {
+        matches!(
+            self,
+            Operation::RegisterJob | Operation::RunJob | Operation::PauseJob | Operation::ResumeJob
+        )
     }
 
     /// Whether this operation overrules a holder.

@@ -3,6 +3,7 @@
 //! Names follow [Prometheus' conventions](https://prometheus.io/docs/practices/naming/), except for
 //! six counters that were released without `_total`. Metrics that Juju also has use Juju's names.
 
+use api::calls::JobRecordView;
 use api::wire::{LimitUsage, ScheduleView};
 use lease::Job;
 
@@ -64,6 +65,17 @@ const JOBS: &[Metric] = &[
     Gauge.of("tenure_job_next_run_timestamp_seconds", "The next scheduled time of such a job.", |it| {
         by_schedule(it, |schedule| schedule.next_at_ms / 1_000)
     }),
+    Gauge.of("tenure_job_paused", "1 for a job that is paused. Other jobs have no series.", |it| {
+        jobs_with(it, |job| job.paused_by.is_some())
+    }),
+    Gauge.of("tenure_job_over_time", "1 for a job whose newest attempt has passed its time limit.", |it| {
+        jobs_with(it, |job| job.attention.as_deref() == Some("over_time"))
+    }),
+    Gauge.of(
+        "tenure_job_out_of_attempts",
+        "1 for a job whose latest occurrence has used up its attempts.",
+        |it| jobs_with(it, |job| job.attention.as_deref() == Some("out_of_attempts")),
+    ),
 ];
 
 const LATENCY: &[Metric] = &[
@@ -312,12 +324,23 @@ fn by_job(sample: &Sample, unix_ms: fn(&Job) -> Option<u64>) -> Vec<Series> {
 }
 
 fn by_schedule(sample: &Sample, value: fn(&ScheduleView) -> u64) -> Vec<Series> {
-    let series = sample.schedules.iter().map(|(key, schedule)| {
-        Series::new(value(schedule))
-            .label("job_namespace", key.namespace.as_str())
-            .label("job_name", key.name.as_str())
-            .label("cron", schedule.cron.as_str())
-            .label("zone", schedule.zone.as_str())
+    let series = sample.job_views.iter().filter_map(|view| {
+        let schedule = view.job.schedule.as_ref()?;
+        Some(
+            of_job(view, value(schedule))
+                .label("cron", schedule.cron.as_str())
+                .label("zone", schedule.zone.as_str()),
+        )
     });
     series.collect()
+}
+
+fn jobs_with(sample: &Sample, has: fn(&JobRecordView) -> bool) -> Vec<Series> {
+    sample.job_views.iter().filter(|view| has(view)).map(|view| of_job(view, 1)).collect()
+}
+
+fn of_job(view: &JobRecordView, value: u64) -> Series {
+    Series::new(value)
+        .label("job_namespace", view.job.namespace.as_str())
+        .label("job_name", view.job.name.as_str())
 }

@@ -51,7 +51,7 @@ pub(crate) struct Sample {
     /// The id of an invitation for voters, and the number that it asks for.
     pub(crate) voters_wanted: Option<(lease::CredentialId, u8)>,
     /// The jobs that have a schedule. Only a scrape reads them.
-    pub(crate) schedules: Vec<(lease::Key, api::wire::ScheduleView)>,
+    pub(crate) job_views: Vec<api::calls::JobRecordView>,
     /// The digest of `auth.bindings`.
     pub(crate) bindings: String,
     /// Why the keys of an issuer of JWTs are not current.

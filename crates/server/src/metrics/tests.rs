@@ -105,13 +105,7 @@ fn sample() -> Sample {
         own_cas: Vec::new(),
         moved_voter: None,
         overrides_addresses: false,
-        schedules: vec![(
-            lease::Key {
-                namespace: lease::Namespace::parse("default").unwrap(),
-                name: lease::Name::parse("job").unwrap(),
-            },
-            Default::default(),
-        )],
+        job_views: ["over_time", "out_of_attempts"].map(troubled_job).into(),
         endpoint: None,
         renewal_error: None,
         voters_wanted: None,
@@ -237,4 +231,13 @@ fn recording_does_not_allocate() {
         requests.count_rejection(api::wire::Code::Unknown);
     });
     assert_eq!((allocations.count_total, requests.extend.read().count()), (0, 1));
+}
+
+fn troubled_job(attention: &str) -> api::calls::JobRecordView {
+    let mut view = api::calls::JobRecordView::default();
+    view.job.name = attention.to_owned();
+    view.job.schedule = Some(Default::default());
+    view.paused_by = Some("admin".to_owned());
+    view.attention = Some(attention.to_owned());
+    view
 }

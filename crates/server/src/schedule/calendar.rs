@@ -6,14 +6,14 @@
 use std::iter::successors;
 
 use api::wire::{Code, Occurrence, Problem};
-use croner::parser::CronParser;
 use croner::{CronPattern, Weekday};
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{SignedDuration, Timestamp};
 use lease::{Name, Quoted, RELEASE_COOLDOWN_MAX, ScheduleText};
 
-use super::{DAY_MS, HOUR_MS, MINUTE_MS};
+use super::expression::{self, invalid, unquoted};
+use super::{DAY_MS, HOUR_MS, MINUTE_MS, SKEW_MAX_MS};
 
 /// Longer than any accepted gap.
 const SEARCH_MS_MAX: u64 = RELEASE_COOLDOWN_MAX.as_millis() + 2 * DAY_MS;
@@ -21,9 +21,10 @@ const SEARCH_MS_MAX: u64 = RELEASE_COOLDOWN_MAX.as_millis() + 2 * DAY_MS;
 const QUARTER_MS: u64 = 15 * MINUTE_MS;
 /// Dates and their days of the week repeat after 28 years.
 const CYCLE_DAYS: u64 = 29 * 366;
-/// Cron knows only the first three letters of these.
-const LONG_NAMES: &str = "monday tuesday wednesday thursday friday saturday sunday tues thurs january february \
-     march april june july august september october november december sept";
+/// Two schedules count as the same if this many of their latest occurrences are.
+const COMPARED_COUNT: usize = 32;
+/// How many following occurrences a plan lists.
+pub(super) const NEXT_COUNT: usize = 3;
 
 /// A cron expression in a time zone.
 #[derive(Clone, Debug)]
@@ -33,14 +34,10 @@ pub struct Schedule {
     zone: TimeZone,
     /// Whether all hours match. Such a job follows elapsed time when the clocks change.
     is_hourly: bool,
-}
-
-fn invalid(cron: &str, fault: impl std::fmt::Display) -> Problem {
-    Problem::new(Code::BadRequest, format!("the cron expression {} {fault}", Quoted(cron))).in_field("cron")
-}
-
-fn unquoted(text: &str) -> &str {
-    text.trim_matches(|it: char| it.is_whitespace() || "\"'‘’“”\u{feff}".contains(it))
+    /// Consecutive occurrences, oldest first, which need no search. Empty unless it is prepared.
+    window: Vec<Occurrence>,
+    /// The longest gap, if it is prepared.
+    longest_gap_ms: Option<u64>,
 }
 
 impl Schedule {
@@ -49,37 +46,7 @@ impl Schedule {
     /// # Errors
     /// `bad_request`, in the field `cron` or `zone`.
     pub fn parse(cron: &str, zone: &str) -> Result<Schedule, Problem> {
-        let mut normal = Vec::from_iter(unquoted(cron).split_whitespace())
-            .join(" ")
-            .to_ascii_lowercase()
-            .replace(", ", ",")
-            .replace('–', "-");
-        let fields: Vec<_> = normal.split(' ').collect();
-        let names = ["@hourly", "@daily", "@midnight", "@weekly", "@monthly", "@yearly", "@annually"];
-        if fields.len() != 5 && !names.contains(&&*normal) {
-            let count = normal.split_whitespace().count();
-            return Err(invalid(
-                cron,
-                format!(
-                    "needs 5 fields, not {count}: minute, hour, day of month, month and day of week, in quotes and \
-                     without seconds, a year or a zone. Or use one of {}",
-                    names.join(", ")
-                ),
-            ));
-        }
-        // In cron, either kind of day is enough, unless one of the two fields begins with a star.
-        let needs_both_days =
-            [2, 4].iter().any(|at| fields.get(*at).is_some_and(|field| field.starts_with('*')));
-        for name in LONG_NAMES.split(' ') {
-            normal = normal.replace(name, &name[..3]);
-        }
-        let normal = Name::parse(&normal).map_err(|why| invalid(cron, format!("is invalid: {why}")))?;
-        let parser = CronParser::builder().dom_and_dow(needs_both_days).sloppy_ranges(true).build();
-        let pattern = parser.parse(normal.as_str()).map_err(|why| {
-            let remedy = "use minutes 0-59, hours 0-23, days 1-31, months 1-12 and weekdays 0-7, and write a \
-                          range that wraps as two, such as 22-23,0-2";
-            invalid(cron, format!("is invalid ({why}): {remedy}"))
-        })?.pattern;
+        let (normal, pattern) = expression::parse(cron)?;
         let found = TimeZoneDatabase::bundled().get(unquoted(zone)).ok();
         let Some((name, zone)) = found.and_then(|zone| Some((Name::parse(zone.iana_name()?).ok()?, zone)))
         else {
@@ -90,7 +57,66 @@ impl Schedule {
             return Err(Problem::new(Code::BadRequest, message).in_field("zone"));
         };
         let is_hourly = (0..24).all(|hour| pattern.hour_match(hour).unwrap_or(false));
-        Ok(Schedule { text: ScheduleText { cron: normal, zone: name }, pattern, zone, is_hourly })
+        let text = ScheduleText { cron: normal, zone: name };
+        Ok(Schedule { text, pattern, zone, is_hourly, window: Vec::new(), longest_gap_ms: None })
+    }
+
+    pub(crate) fn of(text: &ScheduleText) -> Result<Schedule, Problem> {
+        Schedule::parse(text.cron.as_str(), text.zone.as_str())
+    }
+
+    /// Does the searches that plans need around `now`, for callers with any accepted clock.
+    pub(crate) fn prepared(mut self, now: u64) -> Result<Schedule, Problem> {
+        self.longest_gap_ms = Some(self.longest_gap_ms()?);
+        let first =
+            self.until(now.saturating_sub(SKEW_MAX_MS)).nth(1).map_or(now, |it| it.scheduled_at_ms - 1);
+        let past = self.after(first).take_while(|it| it.scheduled_at_ms <= now);
+        self.window = past.chain(self.after(now).take(NEXT_COUNT + 2)).collect();
+        Ok(self)
+    }
+
+    pub(crate) fn is_prepared_for(&self, now: u64) -> bool {
+        self.position(now).is_some_and(|at| at + NEXT_COUNT < self.window.len())
+    }
+
+    /// The position of the first occurrence after `time`, if the window encloses that time.
+    fn position(&self, time: u64) -> Option<usize> {
+        let at = self.window.partition_point(|it| it.scheduled_at_ms <= time);
+        (0 < at && at < self.window.len()).then_some(at)
+    }
+
+    /// Whether the text is this schedule, in any spelling such as `@daily`.
+    pub(crate) fn is_same_as(&self, text: &ScheduleText, now: u64) -> bool {
+        let has_same_times = |other: Schedule| {
+            let next = self.after(now).next().map_or(now, |it| it.scheduled_at_ms);
+            (other.pattern == self.pattern && text.zone == self.text.zone)
+                || other.until(next).take(COMPARED_COUNT).eq(self.until(next).take(COMPARED_COUNT))
+        };
+        *text == self.text || Schedule::of(text).is_ok_and(has_same_times)
+    }
+
+    /// A warning if another scheduler reads other times from the expression.
+    pub fn warning(&self) -> Option<String> {
+        expression::warning(self.text.cron.as_str())
+    }
+
+    /// The form that [`Schedule::find`] expects of a typed key, such as `2026-12-26 03:00`.
+    pub fn normal_key(key: &str) -> String {
+        unquoted(key).replace([' ', 't'], "T")
+    }
+
+    /// The occurrence with this key.
+    pub fn find(&self, key: &str) -> Option<Occurrence> {
+        let local = self.zone.to_ambiguous_timestamp(key.strip_suffix("_2").unwrap_or(key).parse().ok()?);
+        // The two differ only when the clocks change.
+        let first = u64::try_from(local.earlier().ok()?.as_millisecond()).ok()?;
+        let last = u64::try_from(local.later().ok()?.as_millisecond()).ok()?;
+        (first..=last).step_by(MINUTE_MS as usize).filter_map(|at| self.at(at)).find(|it| it.key == key)
+    }
+
+    /// The key of a requested run. Its seconds keep it apart from those of scheduled times.
+    pub(super) fn key_with_seconds(&self, at: u64) -> String {
+        instant(at).map_or_else(|| at.to_string(), |now| self.zone.to_datetime(now).to_string())
     }
 
     pub(crate) fn text(&self) -> &ScheduleText {
@@ -102,7 +128,13 @@ impl Schedule {
     /// # Errors
     /// The schedule never fires, or no marker could outlast its gaps.
     pub fn longest_gap_ms(&self) -> Result<u64, Problem> {
-        let cycle = if self.text.cron.as_str().ends_with(" * * *") { 2 } else { CYCLE_DAYS };
+        if let Some(gap) = self.longest_gap_ms {
+            return Ok(gap);
+        }
+        let cycle = match Vec::from_iter(self.text.cron.as_str().split(' '))[..] {
+            [.., "*", "*", weekday] if !weekday.contains(['#', 'l']) => 14,
+            _ => CYCLE_DAYS,
+        };
         let dates = (0..cycle).zip(successors(Some(Date::constant(2024, 1, 1)), |date| date.tomorrow().ok()));
         let days: Vec<u64> =
             dates.filter(|(_, date)| self.has_day(*date)).map(|(day, _)| day * DAY_MS).collect();
@@ -136,23 +168,29 @@ impl Schedule {
         std::iter::from_fn(move || {
             let step = |at: &u64| self.stride(*at).map(|stride| at - at % stride + stride);
             let first = (last - last % MINUTE_MS).checked_add(MINUTE_MS);
-            let found = successors(first, step)
-                .take_while(|at| at - last < SEARCH_MS_MAX)
-                .find_map(|at| self.at(at))?;
+            let found = match self.position(last) {
+                Some(at) => self.window[at].clone(),
+                None => successors(first, step)
+                    .take_while(|at| at - last < SEARCH_MS_MAX)
+                    .find_map(|at| self.at(at))?,
+            };
             last = found.scheduled_at_ms;
             Some(found)
         })
     }
 
     /// The occurrences up to and including a time, newest first.
-    pub(super) fn until(&self, time: u64) -> impl Iterator<Item = Occurrence> {
+    pub(crate) fn until(&self, time: u64) -> impl Iterator<Item = Occurrence> {
         let mut end = time;
         std::iter::from_fn(move || {
             let step = |at: &u64| at.checked_sub((at % self.stride(*at)?).max(MINUTE_MS));
             let first = Some(end - end % MINUTE_MS);
-            let found = successors(first, step)
-                .take_while(|at| end - at < SEARCH_MS_MAX)
-                .find_map(|at| self.at(at))?;
+            let found = match self.position(end) {
+                Some(at) => self.window[at - 1].clone(),
+                None => successors(first, step)
+                    .take_while(|at| end - at < SEARCH_MS_MAX)
+                    .find_map(|at| self.at(at))?,
+            };
             end = found.scheduled_at_ms.checked_sub(1)?;
             Some(found)
         })
@@ -216,6 +254,15 @@ impl Schedule {
                 .day_match(date.year().into(), month, date.day() as u32, weekday())
                 .unwrap_or(false)
     }
+}
+
+/// Whether `--once-each` could have chosen this key at that time, in any zone.
+pub(crate) fn is_key_of_unit(key: &str, at: u64) -> bool {
+    let key = key.split_once('T').filter(|_| key.ends_with('Z')).map_or(key, |(day, _)| day);
+    let times = [at.saturating_sub(12 * HOUR_MS), at, at.saturating_add(14 * HOUR_MS)];
+    let has_key =
+        |time: Timestamp| ["%F", "%G-W%V", "%Y-%m"].iter().any(|it| time.strftime(it).to_string() == key);
+    times.into_iter().filter_map(instant).any(has_key)
 }
 
 fn instant(unix_ms: u64) -> Option<Timestamp> {

@@ -1,8 +1,13 @@
-//! Compares a job's reports with its schedule.
+//! Compares a job's record with its schedule, for its operators.
 
-use api::wire::ScheduleView;
-use lease::{Attempt, JOB_ATTEMPTS_MAX, Job, ScheduleText, Token};
+use std::cmp::Reverse;
 
+use api::calls::{JobRecordView, OccurrenceView};
+use api::wire::{JobAttempt, Occurrence, ScheduleView};
+use lease::job_records::OccurrenceSummary;
+use lease::{Attempt, AttemptOutcome, JOB_ATTEMPTS_MAX, Key};
+
+use super::state::Ledger;
 use super::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
 /// How many past occurrences are examined.
@@ -10,66 +15,156 @@ const OCCURRENCES_MAX: usize = 64;
 /// The search also ends at the first occurrence that is older than this.
 const AGE_MS_MAX: u64 = 366 * DAY_MS;
 
-/// The kept attempts, newest first.
-fn kept(job: &Job) -> impl Iterator<Item = &Attempt> {
-    let oldest = job.recent().last().map(|it| it.token);
-    job.recent().iter().chain(job.last_success().filter(|it| Some(it.token) < oldest))
-}
-
-/// The attempts of a scheduler: those with a schedule, or with a key of `--once-each`.
-pub(super) fn regular(job: &Job) -> impl Iterator<Item = &Attempt> {
-    let is_of_unit = |key: &str| matches!(key.as_bytes(), [b'2', _, _, _, b'-', rest @ ..] if rest.len() <= 5 || key.ends_with('Z'));
-    kept(job).filter(move |it| it.report.schedule.is_some() || is_of_unit(it.report.occurrence.as_str()))
-}
-
-/// The schedule in the job's last report.
-pub(super) fn reported(job: &Job) -> Option<&ScheduleText> {
-    regular(job).next()?.report.schedule.as_deref()
-}
-
-pub(super) fn has_succeeded(job: &Job, key: &str) -> bool {
-    kept(job).any(|it| it.has_succeeded() && it.report.occurrence.as_str() == key)
-}
-
-/// `None` for a job without a schedule. `live` is the token of the current grant of its lease. With
-/// `only_overdue`, the search ends at the last success.
-pub(crate) fn view(job: &Job, live: Option<Token>, now_ms: u64, only_overdue: bool) -> Option<ScheduleView> {
-    let text = reported(job)?;
-    let schedule = Schedule::parse(text.cron.as_str(), text.zone.as_str()).ok()?;
-    let oldest = &regular(job).take_while(|it| it.report.schedule.as_deref() == Some(text)).last()?.report;
-    let running = job.recent().iter().find(|it| it.report.end.is_none() && Some(it.token) == live);
-    let next_at_ms = schedule.after(now_ms).next()?.scheduled_at_ms;
-    let mut view = ScheduleView {
-        cron: text.cron.to_string(),
-        zone: text.zone.to_string(),
-        next_at_ms,
-        ..ScheduleView::default()
-    };
-    // Many replicas that fail can fill the history in less than the grace.
-    let always_fails = job.recent().iter().filter(|it| !it.has_succeeded()).count() == JOB_ATTEMPTS_MAX;
-    let mut following = next_at_ms;
-    let mut has_recovered = false;
-    for occurrence in schedule.until(now_ms).take(OCCURRENCES_MAX) {
-        let at = occurrence.scheduled_at_ms;
-        // Nothing is known of the time before the oldest report.
-        if at < oldest.started_at_ms + SKEW_MAX_MS && occurrence.key.as_str() < oldest.occurrence.as_str() {
-            break;
+impl Ledger<'_> {
+    /// Describes a job with up to `count` attempts and occurrences. With 0, for the metrics, the
+    /// search for missed times ends at the last success.
+    pub(crate) fn view(&self, key: &Key, count: usize, poll_ms: u64) -> JobRecordView {
+        let job = &self.state.job;
+        let schedule = self.record.registration.as_ref().and_then(|it| Schedule::of(&it.schedule).ok());
+        let mut rows: Vec<_> =
+            self.record.occurrences.iter().map(|it| self.row(it, schedule.as_ref())).collect();
+        let mut view = JobRecordView::default();
+        view.attention = self.attention(&rows).map(str::to_owned);
+        view.job.namespace = key.namespace.to_string();
+        view.job.name = key.name.to_string();
+        view.job.attempts = job.recent().iter().take(count).map(|it| self.attempt(it)).collect();
+        view.job.last_success = job.last_success().map(|it| self.attempt(it));
+        view.job.schedule = schedule.and_then(|it| self.compare(&it, count == 0, &mut rows));
+        view.paused_by = self.record.paused().map(|it| it.by.as_str().to_owned());
+        view.paused_at_ms = self.record.paused().map(|it| it.at_ms);
+        view.request = self.waiting_request(poll_ms);
+        view.occurrences = newest(rows, count);
+        for attempt in view.occurrences.iter().flat_map(|it| &it.last).chain(&view.job.attempts) {
+            let details = self.record.details.get(&lease::Token::from_u64(attempt.token));
+            if let Some(reason) = details.and_then(|it| it.reason.as_ref()) {
+                view.reasons.insert(attempt.token.to_string(), reason.as_str().to_owned());
+            }
         }
-        if has_succeeded(job, &occurrence.key) {
-            if only_overdue {
+        view
+    }
+
+    /// Finds the missed times, and adds a row for each time without attempts.
+    fn compare(
+        &self,
+        schedule: &Schedule,
+        only_overdue: bool,
+        rows: &mut Vec<OccurrenceView>,
+    ) -> Option<ScheduleView> {
+        let now_ms = self.clock_ms;
+        let mut view = ScheduleView {
+            cron: schedule.text().cron.to_string(),
+            zone: schedule.text().zone.to_string(),
+            next_at_ms: schedule.after(now_ms).next()?.scheduled_at_ms,
+            ..ScheduleView::default()
+        };
+        // A job that always fails gets no grace.
+        let always_fails =
+            self.state.job.recent().iter().filter(|it| !it.has_succeeded()).count() == JOB_ATTEMPTS_MAX;
+        let mut following = view.next_at_ms;
+        let mut has_recovered = false;
+        for occurrence in schedule.until(now_ms).take(OCCURRENCES_MAX).take_while(|it| self.knows(it)) {
+            let at = occurrence.scheduled_at_ms;
+            let summary = self.record.summary(&occurrence.key);
+            let state = if self.has_succeeded(&occurrence.key) {
+                has_recovered = true;
+                "succeeded"
+            } else if self.was_paused(at) {
+                "paused"
+            } else if (always_fails || now_ms > at + grace_ms(following - at))
+                && !summary.is_some_and(|it| self.state.is_running(&it.last))
+            {
+                view.missed.push(occurrence.key.clone());
+                view.overdue += u64::from(!has_recovered);
+                "missed"
+            } else {
+                "due"
+            };
+            if summary.is_none() {
+                let mut row = OccurrenceView::default();
+                row.key = occurrence.key;
+                row.scheduled_at_ms = Some(at);
+                row.state = state.to_owned();
+                rows.push(row);
+            }
+            if (only_overdue && has_recovered) || now_ms - at > AGE_MS_MAX {
                 break;
             }
-            has_recovered = true;
-        } else if (always_fails || now_ms > at + grace_ms(following - at))
-            && running.is_none_or(|it| it.report.occurrence.as_str() != occurrence.key)
-        {
-            view.missed.push(occurrence.key);
-            view.overdue += u64::from(!has_recovered);
+            following = at;
         }
-        if now_ms - at > AGE_MS_MAX {
-            break;
-        }
-        following = at;
+        Some(view)
     }
-    Some(view)
+
+    /// Whether the record tells what happened at a scheduled time.
+    fn knows(&self, Occurrence { key, scheduled_at_ms: at }: &Occurrence) -> bool {
+        let record = &self.record;
+        let is_registered = record.registration.as_ref().is_some_and(|it| it.since_ms <= *at);
+        let is_forgotten = record
+            .forgotten
+            .as_ref()
+            .is_some_and(|it| key.as_str() <= it.key.as_str() && *at < it.started_at_ms + SKEW_MAX_MS);
+        (is_registered && !is_forgotten) || record.summary(key).is_some()
+    }
+
+    /// What an operator must know before the job is overdue.
+    fn attention(&self, rows: &[OccurrenceView]) -> Option<&'static str> {
+        let newest = self.state.job.recent().iter().find(|it| !it.report.is_under_marker())?;
+        let latest =
+            rows.iter().filter(|it| it.scheduled_at_ms.is_some()).max_by_key(|it| it.scheduled_at_ms);
+        let is_out_of_attempts = latest.and_then(|it| self.record.summary(&it.key)).is_some_and(|it| {
+            let limit = self.details(&it.last).and_then(|details| details.attempts_max);
+            !it.has_succeeded && limit.is_some_and(|limit| self.failures(it.key()) >= limit)
+        });
+        let has_timed_out = newest.report.end.is_some_and(|end| end.outcome == AttemptOutcome::TimedOut);
+        if self.is_over_time(newest) || (has_timed_out && !is_out_of_attempts) {
+            return Some("over_time");
+        }
+        is_out_of_attempts.then_some("out_of_attempts")
+    }
+
+    fn is_over_time(&self, attempt: &Attempt) -> bool {
+        let end = self.details(attempt).and_then(|it| it.reported_at_ms.checked_add(it.max_time_ms?));
+        self.state.is_running(attempt) && end.is_some_and(|end| end < self.clock_ms)
+    }
+
+    fn row(&self, summary: &OccurrenceSummary, schedule: Option<&Schedule>) -> OccurrenceView {
+        let last = self.attempt(&summary.last);
+        let mut row = OccurrenceView::default();
+        row.key = summary.key().to_owned();
+        row.scheduled_at_ms = schedule.and_then(|it| it.find(summary.key())).map(|it| it.scheduled_at_ms);
+        row.state = if self.is_over_time(&summary.last) { "over_time" } else { &last.state }.to_owned();
+        row.attempts = summary.attempts;
+        row.failures = summary.failures;
+        row.last = Some(last);
+        row
+    }
+
+    fn attempt(&self, attempt: &Attempt) -> JobAttempt {
+        let Attempt { token, holder, report } = attempt;
+        let state = match report.end {
+            Some(end) => end.outcome.as_str(),
+            None if self.state.is_running(attempt) => "running",
+            None => "lost",
+        };
+        JobAttempt {
+            occurrence: report.occurrence.as_str().to_owned(),
+            holder: holder.as_str().to_owned(),
+            token: token.as_u64(),
+            started_at_ms: report.started_at_ms,
+            ran_ms: report.end.map(|end| end.ran_ms),
+            state: state.to_owned(),
+            exit_code: report.end.and_then(|end| end.exit_code),
+        }
+    }
+}
+
+/// The newest `count` scheduled rows, and as many others, so that manual runs hide no missed time.
+fn newest(mut rows: Vec<OccurrenceView>, count: usize) -> Vec<OccurrenceView> {
+    rows.sort_by_key(|it| Reverse(it.scheduled_at_ms.or(it.last.as_ref().map(|last| last.started_at_ms))));
+    let mut counts = [0; 2];
+    rows.retain(|it| {
+        let seen = &mut counts[usize::from(it.scheduled_at_ms.is_some())];
+        *seen += 1;
+        *seen <= count
+    });
+    rows
 }

@@ -1,25 +1,16 @@
 //! Decides which occurrence a caller runs, and what it should be warned of.
 
-use api::wire::{Code, GetSchedule, Occurrence, Problem, SchedulePlan, Span};
-use lease::{Job, Quoted};
+use api::calls::{GetPlan, Plan};
+use api::wire::{Code, Occurrence, Problem, SchedulePlan, Span};
+use lease::Quoted;
 
-use super::health::{has_succeeded, regular, reported};
-use super::{HOUR_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms};
-
-const CATCH_UP_DEFAULT_MS: u64 = HOUR_MS;
-/// A sleeping caller asks again this often, because its timer may miss a suspend or a step of the clock.
-const SLEEP_MAX_MS: u64 = 5 * MINUTE_MS;
-/// How many following occurrences a plan lists.
-const NEXT_COUNT: usize = 3;
-/// Two schedules count as the same if this many of their latest occurrences are.
-const COMPARED_COUNT: usize = 32;
-
-fn seconds(millis: u64) -> Span {
-    Span(millis / 1_000 * 1_000)
-}
+use super::calendar::NEXT_COUNT;
+use super::offers::Offers;
+use super::state::Ledger;
+use super::{CATCH_UP_DEFAULT_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms, remember_ms, seconds};
 
 /// The response to a caller with a wrong clock. With `repeat`, it waits for a correction.
-pub(crate) fn wrong_clock(request: &GetSchedule, member_ms: u64) -> Result<SchedulePlan, Problem> {
+pub(crate) fn wrong_clock(request: &GetPlan, member_ms: u64) -> Result<Plan, Problem> {
     let message = format!(
         "this machine's clock is {} {} the cluster's, and the limit is {}. Job {} was not started; correct the clock",
         seconds(request.now_ms.abs_diff(member_ms)),
@@ -30,26 +21,45 @@ pub(crate) fn wrong_clock(request: &GetSchedule, member_ms: u64) -> Result<Sched
     if !request.repeat {
         return Err(Problem::new(Code::BadRequest, message).in_field("now_ms"));
     }
-    let after_ms = request.after_ms.unwrap_or(0);
-    Ok(SchedulePlan { warnings: vec![message], wait_ms: MINUTE_MS, after_ms, ..SchedulePlan::default() })
+    let mut plan = Plan::default();
+    plan.step.warnings = vec![message];
+    plan.step.wait_ms = MINUTE_MS;
+    plan.step.after_ms = request.after_ms.unwrap_or(0);
+    Ok(plan)
 }
 
-/// `job` has the job's reports, and `cooldown_max_ms` is the limit of its namespace.
+/// With `repeat`, the request's time must not be ahead of the ledger's. The caller sleeps for at
+/// most `poll_ms`.
 pub(crate) fn plan(
     schedule: &Schedule,
-    request: &GetSchedule,
-    job: Option<&Job>,
-    cooldown_max_ms: u64,
-) -> Result<SchedulePlan, Problem> {
+    request: &GetPlan,
+    ledger: &Ledger<'_>,
+    poll_ms: u64,
+) -> Result<Plan, Problem> {
+    let mut plan = Plan::default();
+    plan.step = step(schedule, request, ledger)?;
+    plan.step.wait_ms = plan.step.wait_ms.min(poll_ms);
+    // Of two schedulers that disagree, the one that started last wins, as a deployment needs it.
+    let is_outdated =
+        ledger.record.registration.as_ref().is_none_or(|it| {
+            it.schedule != *schedule.text() && it.registered_at_ms < Some(request.started_ms)
+        });
+    plan.register = is_outdated && !ledger.state.lacks_room;
+    Ok(plan)
+}
+
+fn step(schedule: &Schedule, request: &GetPlan, ledger: &Ledger<'_>) -> Result<SchedulePlan, Problem> {
     if request.after_ms > Some(request.now_ms + SKEW_MAX_MS) {
-        let mut plan =
-            plan(schedule, &GetSchedule { after_ms: Some(0), ..request.clone() }, job, cooldown_max_ms)?;
+        let mut request = request.clone();
+        request.after_ms = Some(0);
+        let mut plan = step(schedule, &request, ledger)?;
         let name = Quoted(&request.name);
         plan.warnings.push(format!(
             "the clock was set back: check with `tenure jobs` that job {name} has used no future key"
         ));
         return Ok(plan);
     }
+    let cooldown_max_ms = ledger.state.cooldown_max_ms;
     let longest_gap = schedule.longest_gap_ms()?;
     if longest_gap > cooldown_max_ms {
         let message = format!(
@@ -84,42 +94,15 @@ pub(crate) fn plan(
         cron: text.cron.to_string(),
         zone: text.zone.to_string(),
         next,
-        remember_ms: (10 * gap).max(2 * HOUR_MS).max(catch_up.saturating_add(gap)).min(cooldown_max_ms),
+        remember_ms: remember_ms(gap, catch_up).min(cooldown_max_ms),
         timeout_ms: if request.repeat { until_next } else { gap },
-        wait_ms: until_next.min(SLEEP_MAX_MS),
+        wait_ms: until_next,
         after_ms: request.after_ms.unwrap_or(0).max(at),
         ..SchedulePlan::default()
     };
     let name = Quoted(&request.name);
-    let last = job.and_then(reported);
-    // Another spelling, such as `@daily`, is the same schedule.
-    let recent = |it: &Schedule| it.until(at + gap).take(COMPARED_COUNT).collect::<Vec<_>>();
-    let is_same = last.is_some_and(|last| {
-        last == text
-            || Schedule::parse(last.cron.as_str(), last.zone.as_str())
-                .is_ok_and(|it| recent(&it) == recent(schedule))
-    });
     if request.repeat {
-        if request.after_ms >= Some(at) {
-            return Ok(plan);
-        }
-        let omission = omission(request, at, catch_up, is_same);
-        let is_open = |it: &Occurrence| !job.is_some_and(|job| has_succeeded(job, &it.key));
-        if let Some(why) = omission.as_ref().filter(|_| is_open(&current)) {
-            plan.warnings.push(format!(
-                "job {name} leaves out {}: {why}. Its next run is {}",
-                current.key, plan.next[0].key
-            ));
-        }
-        let passed =
-            request.after_ms.filter(|after| *after > 0).and_then(|after| schedule.after(after).next());
-        if let Some(passed) = passed.filter(|it| it.scheduled_at_ms < at && is_open(it)) {
-            plan.warnings.push(format!(
-                "job {name} leaves out {} and any others before {}: only the latest is caught up",
-                passed.key, current.key
-            ));
-        }
-        plan.due = omission.is_none().then_some(current);
+        Offers { schedule, request, ledger, current: &current }.add_to(&mut plan);
     } else {
         // After that time, the marker of a success may be gone.
         if request.now_ms > at + plan.remember_ms || request.started_ms > request.now_ms + SKEW_MAX_MS {
@@ -135,32 +118,30 @@ pub(crate) fn plan(
         }
         plan.due = Some(current);
     }
-    if let Some(last) = last.filter(|_| !is_same) {
-        plan.warnings.push(format!(
-            "job {name} last ran with the schedule \"{}\" in {}, whose keys may differ: give all its runners \
-             the same one",
-            last.cron, last.zone
-        ));
-    } else if last.is_none() && job.is_some_and(|job| regular(job).next().is_some()) {
+    // Polls repeat no warning.
+    if !request.repeat || request.after_ms < Some(at) {
         plan.warnings
-            .push(format!("job {name} last ran with the keys of --once-each, so its work may be repeated"));
+            .extend(other_keys(schedule, ledger).map(|how| format!("job {name} last ran with {how}")));
+    }
+    if request.after_ms.is_none() {
+        plan.warnings.extend(schedule.warning());
     }
     Ok(plan)
 }
 
-/// Why a repeating caller does not run the occurrence at `at`.
-fn omission(request: &GetSchedule, at: u64, catch_up: u64, is_reported: bool) -> Option<String> {
-    // A start under a wrong clock says nothing, but the first plan after its correction does.
-    let was_awake = request.after_ms.map_or(request.started_ms <= at, |after| after > 0);
-    let late = request.now_ms - at;
-    if !was_awake && !is_reported {
-        return Some("it has not run with this schedule before".to_owned());
+/// How the job's other runners name their occurrences, if that differs from `schedule`.
+fn other_keys(schedule: &Schedule, ledger: &Ledger<'_>) -> Option<String> {
+    match ledger.record.registration.as_ref().map(|it| &it.schedule) {
+        Some(last) if schedule.is_same_as(last, ledger.clock_ms) => None,
+        Some(last) => Some(format!(
+            "the schedule \"{}\" in {}, whose keys may differ: give all its runners the same one",
+            last.cron, last.zone
+        )),
+        None if ledger.record.details.values().any(|it| it.is_once_each) => {
+            Some("the keys of --once-each, so its work may be repeated".to_owned())
+        }
+        None => None,
     }
-    // Every timer fires a little late.
-    let limit = if was_awake { catch_up.max(MINUTE_MS) } else { catch_up };
-    (late > limit).then(|| {
-        format!("that was {} ago, and the limit for catching up is {}", seconds(late), Span(catch_up))
-    })
 }
 
 /// The occurrence for which a scheduler has started a run. A timer may fire a little early.

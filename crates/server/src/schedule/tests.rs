@@ -1,8 +1,14 @@
 //! The search against a walk over every minute, and the rules of a plan.
 
-use api::wire::GetSchedule;
+use api::wire::{GetSchedule, SchedulePlan};
 
 use super::*;
+
+/// The plan for a job that the cluster does not know.
+fn first_plan(schedule: &Schedule, request: &GetSchedule, cooldown_max_ms: u64) -> Option<SchedulePlan> {
+    let state = JobState { cooldown_max_ms, ..JobState::default() };
+    Some(plan(schedule, &request.clone().into(), &state.at(request.now_ms), POLL_MAX_MS).ok()?.step)
+}
 
 fn ms(time: &str) -> u64 {
     format!("{time}Z").parse::<jiff::Timestamp>().unwrap().as_millisecond() as u64
@@ -37,7 +43,7 @@ fn start_may_be_early_but_not_stale() {
     let at = ms("2027-01-05T03:00");
     let due = |cron, started_ms, now_ms| {
         let request = GetSchedule { started_ms, now_ms, ..GetSchedule::default() };
-        let plan = plan(&Schedule::parse(cron, "utc").unwrap(), &request, None, 30 * DAY_MS).ok()?;
+        let plan = first_plan(&Schedule::parse(cron, "utc").unwrap(), &request, 30 * DAY_MS)?;
         Some((plan.due?.scheduled_at_ms, plan.warnings.len()))
     };
     assert_eq!(due("0 3 * * *", at - 60_000, at), Some((at, 0)));
@@ -68,7 +74,7 @@ fn caller_that_stays_is_told_of_each_occurrence_once() {
         (2 * DAY_MS, true, 0),
     ] {
         request.now_ms = at + late;
-        let plan = plan(&schedule, &request, None, u64::MAX).unwrap();
+        let plan = first_plan(&schedule, &request, u64::MAX).unwrap();
         assert_eq!((plan.due.is_some(), plan.warnings.len()), (is_due, warnings), "{late}");
         request.after_ms = Some(plan.after_ms);
     }

@@ -172,8 +172,8 @@ pub(crate) enum LeaseAction {
     Unpin,
     /// Report an attempt under this grant.
     Report(Token),
-    /// Delete a job's reports.
-    ForgetJob,
+    /// Change or delete a job's record.
+    ChangeJob,
 }
 
 impl LeaseAction {
@@ -186,7 +186,7 @@ impl LeaseAction {
             | LeaseAction::Revoke(token)
             | LeaseAction::Report(token)
             | LeaseAction::Check(token) => Some(token),
-            LeaseAction::Claim | LeaseAction::Pin | LeaseAction::Unpin | LeaseAction::ForgetJob => None,
+            LeaseAction::Claim | LeaseAction::Pin | LeaseAction::Unpin | LeaseAction::ChangeJob => None,
         }
     }
 }

@@ -17,6 +17,7 @@
 
 mod authentication;
 mod backend;
+mod calendars;
 mod call_result;
 mod calls;
 mod describe;
@@ -46,7 +47,7 @@ use std::sync::{
 };
 use std::time::{Duration, Instant};
 
-use api::calls::Call;
+use api::calls::{Call, Reply};
 use api::wire::{Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Ttl};
 use replica::{Proposal, Status};
@@ -55,6 +56,7 @@ pub(crate) use authentication::{ended_credential, refused_credential, unauthenti
 pub(crate) use backend::Backend;
 pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 pub(crate) use calls::by_name::NamedClaim;
+use calls::jobs::Listing;
 pub(crate) use calls::tokens::CredentialChange;
 pub(crate) use calls::waits::PendingWait;
 pub(crate) use calls::watch::WatchHandle;
@@ -94,6 +96,7 @@ pub(crate) struct Service {
     held: AtomicU64,
     legacy: LegacySpelling,
     scans: search::ScanThread,
+    calendars: calendars::Calendars,
     idle: idle_time::IdleTime,
     pub(crate) standbys: standbys::Standbys,
     cluster: u128,
@@ -131,6 +134,7 @@ impl Service {
             first_token: AtomicBool::new(false),
             held: AtomicU64::new(0),
             scans: search::ScanThread::default(),
+            calendars: calendars::Calendars::default(),
             idle: idle_time::IdleTime::default(),
             standbys: standbys::Standbys::default(),
             cluster,
@@ -154,14 +158,20 @@ impl Service {
         Service { extend_after_ms_max: interval.map(|interval| interval.as_millis() as u64), ..self }
     }
 
+    /// With `--dev`, schedulers poll more often.
+    pub(crate) fn with_dev(mut self, is_dev: bool) -> Service {
+        self.calendars.is_dev = is_dev;
+        self
+    }
+
     /// Converts the result of a call to its reply.
-    pub(crate) fn reply_of(&self, result: CallResult) -> api::calls::Reply {
+    pub(crate) fn reply_of(&self, result: CallResult) -> Reply {
         let idle = match &result {
             CallResult::Ends { ends, .. } => self.idle.since_each(ends.iter().map(|(_, end)| end.at)),
             _ => Vec::new(),
         };
         let mut reply = result.reply(&mut rand::random);
-        if let api::calls::Reply::Ends(history) = &mut reply {
+        if let Reply::Ends(history) = &mut reply {
             for (item, idle_ms) in history.ends.iter_mut().zip(idle) {
                 item.end.ago_ms += idle_ms;
             }
@@ -205,19 +215,42 @@ impl Service {
     }
 
     /// Submits a call and waits for its reply, at most until its deadline.
-    pub(crate) async fn execute(&self, caller: &Arc<Caller>, call: Call) -> api::calls::Reply {
+    pub(crate) async fn execute(&self, caller: &Arc<Caller>, call: Call) -> Reply {
         let timeout = response_timeout(&call);
         let is_command = call.has_effect();
         let (sender, receiver) = tokio::sync::oneshot::channel();
         self.submit(caller, call, sender);
         match tokio::time::timeout(timeout, receiver).await {
             Ok(Ok(result)) => self.reply_of(result),
-            _ => api::calls::Reply::Error(unanswered(is_command)),
+            _ => Reply::Error(unanswered(is_command)),
         }
     }
 
+    /// Whether a call has several steps, or queries other members, and so needs [`Service::answer`].
+    pub(crate) fn needs_task(call: &Call) -> bool {
+        use Call::{MayStart, PauseJob, Plan, Queue, Queues, RunJob, Schedule};
+        matches!(call, Queue(_) | Queues(_) | Schedule(_) | Plan(_) | MayStart(_) | RunJob(_) | PauseJob(_))
+            || matches!(call, Call::Tokens(list) if list.change.is_none())
+    }
+
+    /// Like [`Service::execute`], and also for the calls that [need a task](Service::needs_task).
+    pub(crate) async fn answer(&self, caller: &Arc<Caller>, call: Call) -> Reply {
+        let result = match call {
+            Call::Queue(it) => self.queue(caller, it).await.map(Reply::Queue),
+            Call::Queues(it) => self.queues(caller, it).await.map(Reply::Queues),
+            Call::Schedule(it) => self.plan(caller, it.into()).await.map(|plan| Reply::Schedule(plan.step)),
+            Call::Plan(it) => self.plan(caller, *it).await.map(Reply::Plan),
+            Call::MayStart(it) => self.may_start(caller, *it).await.map(Reply::Verdict),
+            Call::RunJob(it) => self.run_job(caller, it).await,
+            Call::PauseJob(it) => self.pause_job(caller, it).await,
+            Call::Tokens(it) if it.change.is_none() => Ok(self.list_tokens(caller, it.deadline_ms).await),
+            call => Ok(self.execute(caller, call).await),
+        };
+        result.unwrap_or_else(Reply::Error)
+    }
+
     /// Starts a call and sends its result to `responder`. Waits, acquires, watches, cancels and
-    /// reads of a queue or a schedule have their own entry points.
+    /// the calls that [need a task](Service::needs_task) have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
             return responder.reject(stopping());
@@ -248,8 +281,11 @@ impl Service {
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
             Call::Search(search) => self.find(caller, &search, responder),
-            Call::Report(report) => self.propose(caller, prepare::report(caller, report), responder),
-            Call::Jobs(jobs) => self.jobs(caller, &jobs, responder),
+            Call::Report(report) => self.propose(caller, self.prepare_report(caller, report), responder),
+            Call::ReportAttempt(it) => self.propose(caller, self.prepare_attempt(caller, it), responder),
+            Call::RegisterJob(it) => self.propose(caller, self.prepare_registration(&it), responder),
+            Call::Jobs(jobs) => self.jobs(caller, &jobs, Listing::Attempts, responder),
+            Call::JobRecords(jobs) => self.jobs(caller, &jobs, Listing::Records, responder),
             Call::ForgetJob(forget) => self.propose(caller, prepare::forget_job(forget), responder),
             Call::History(history) => self.history(caller, &history, responder),
             Call::Check(check) => self.check(caller, check, responder),

@@ -14,7 +14,7 @@ use lease::{
 };
 
 pub(crate) use self::report::REPORT_MS_MAX;
-pub(super) use self::report::report;
+pub(super) use self::report::{attempts, report, shortened, wall_time};
 use crate::spelling::composed;
 
 /// The key of `namespace` and `name`.

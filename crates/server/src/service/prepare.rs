@@ -2,6 +2,7 @@
 
 use api::wire::{Code, Problem, Step};
 use lease::batches::Command;
+use lease::job_records::{AttemptDetails, JobChange};
 use lease::{Claim, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
@@ -195,7 +196,12 @@ pub(super) fn unpin(unpin: api::wire::Unpin) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn report(caller: &Caller, report: api::wire::Report) -> PrepareResult<Draft> {
+pub(super) fn report(
+    caller: &Caller,
+    report: api::wire::Report,
+    attempt: lease::Report,
+    details: Option<AttemptDetails>,
+) -> PrepareResult<Draft> {
     // The leader cannot check the holder of an ended grant, so only the instance shows whose it was.
     if report.instance.is_none() && caller.principal.roots().is_some() {
         let message =
@@ -203,20 +209,32 @@ pub(super) fn report(caller: &Caller, report: api::wire::Report) -> PrepareResul
         return Err(Problem::new(Code::BadRequest, message).in_field("instance"));
     }
     let token = parse::token(report.token)?;
-    let attempt = parse::report(&report)?;
     let marker =
         attempt.is_under_marker().then(|| [&report.name, lease::MARKER_INFIX, &report.occurrence].concat());
-    let command = Command::Report { token, report: attempt };
+    let command = match details {
+        Some(details) => Command::ReportAttempt { token, report: attempt, details: Box::new(details) },
+        None => Command::Report { token, report: attempt },
+    };
     let request =
         LeaseRequest::of(report.namespace, marker.unwrap_or(report.name), LeaseAction::Report(token));
     let draft = Draft::of(&request, report.instance, command, report.deadline_ms)?;
     Ok((request, draft))
 }
 
+pub(super) fn change_job(
+    key: Key,
+    at_ms: u64,
+    change: JobChange,
+    deadline_ms: Option<u64>,
+) -> PrepareResult<Draft> {
+    let request = LeaseRequest::of(key.namespace.to_string(), key.name.to_string(), LeaseAction::ChangeJob);
+    Ok((request, Draft::new(Command::ChangeJob { key, at_ms, change: Box::new(change) }, deadline_ms)?))
+}
+
 pub(super) fn forget_job(forget: api::wire::ForgetJob) -> PrepareResult<Draft> {
     let key = parse::key(&forget.namespace, &forget.name)?;
     let draft = Draft::new(Command::ForgetJob { key }, forget.deadline_ms)?;
-    Ok((LeaseRequest::of(forget.namespace, forget.name, LeaseAction::ForgetJob), draft))
+    Ok((LeaseRequest::of(forget.namespace, forget.name, LeaseAction::ChangeJob), draft))
 }
 
 /// The lease or prefix of a watch.

@@ -49,10 +49,19 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Queues(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
         Call::Search(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
         Call::Report(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
-        Call::Jobs(ListJobs { namespace, name: Some(name), .. }) => {
+        Call::ReportAttempt(it) => (Operation::Extend, lease(&it.report.namespace, &it.report.name, None)),
+        Call::Plan(it) | Call::MayStart(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
+        Call::RegisterJob(it) => (Operation::RegisterJob, lease(&it.namespace, &it.name, None)),
+        Call::RunJob(it) => (Operation::RunJob, lease(&it.namespace, &it.name, None)),
+        Call::PauseJob(it) if it.paused => (Operation::PauseJob, lease(&it.namespace, &it.name, None)),
+        Call::PauseJob(it) => (Operation::ResumeJob, lease(&it.namespace, &it.name, None)),
+        Call::Jobs(ListJobs { namespace, name: Some(name), .. })
+        | Call::JobRecords(ListJobs { namespace, name: Some(name), .. }) => {
             (Operation::Get, lease(namespace.as_deref().unwrap_or(NAMESPACE_DEFAULT), name, None))
         }
-        Call::Jobs(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
+        Call::Jobs(it) | Call::JobRecords(it) => {
+            (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref()))
+        }
         Call::ForgetJob(it) => (Operation::ForgetJob, lease(&it.namespace, &it.name, None)),
         Call::Check(it) => (Operation::Check, lease(&it.namespace, &it.name, None)),
         Call::Watch(it) => (Operation::Watch, scope_of_watch(it)),
@@ -90,7 +99,9 @@ pub(super) fn narrowed(caller: &Caller, mut call: Call) -> Call {
         Call::List(list) => list.namespace = caller.principal.narrowed(list.namespace.take()),
         Call::Count(count) => count.namespace = caller.principal.narrowed(count.namespace.take()),
         Call::Search(search) => search.namespace = caller.principal.narrowed(search.namespace.take()),
-        Call::Jobs(jobs) => jobs.namespace = caller.principal.narrowed(jobs.namespace.take()),
+        Call::Jobs(jobs) | Call::JobRecords(jobs) => {
+            jobs.namespace = caller.principal.narrowed(jobs.namespace.take())
+        }
         _ => {}
     }
     call

@@ -72,7 +72,11 @@ fn column(operation: Operation) -> Column {
         | Operation::Release
         | Operation::ReleaseAny
         | Operation::Transfer
-        | Operation::TransferAny => Column::Holders,
+        | Operation::TransferAny
+        | Operation::RegisterJob
+        | Operation::RunJob
+        | Operation::PauseJob
+        | Operation::ResumeJob => Column::Holders,
         Operation::Wait | Operation::Get | Operation::Check | Operation::Watch | Operation::History => {
             Column::SeesOne
         }
@@ -124,7 +128,9 @@ fn expected(role: Role, scoped: bool, operation: Operation, scope: Scope<'_>) ->
         (Role::App, Manages) => mysqls && matches!(operation, Operation::Revoke | Operation::EndCooldown),
         (Role::App, SeesOne | SeesMany) => mysqls || may_match,
         (Role::App, SeesCluster | ChangesCluster) => false,
-        (Role::Unit, Holders | SeesOne) => own,
+        (Role::Unit, Holders | SeesOne) => {
+            own && !matches!(operation, Operation::PauseJob | Operation::ResumeJob)
+        }
         (Role::AppAdmin, Holders) => its_units,
         (Role::AppAdmin, Manages) => inside && (!mysqls || its_units),
         (Role::Operator, Holders | Manages) => inside,

@@ -1,14 +1,16 @@
-//! HTTP handlers for the reports of jobs.
+//! HTTP handlers for jobs.
 
-use api::calls::Call;
+use api::calls::{
+    Call, GetPlan, JobRecordPage, PauseJob, Plan, RegisterJob, ReportAttempt, RequestedRun, RunJob,
+    StartVerdict,
+};
 use api::wire::{ErrorBody, ForgetJob, GetSchedule, JobPage, ListJobs, Report, SchedulePlan};
 use axum::http::Uri;
 use axum::response::Response;
 
 use super::body::Body;
-use super::respond::{answer, answer_query, read_query};
+use super::respond::{answer, answer_query};
 use crate::protocols::authentication::RequestContext;
-use crate::protocols::reply::json_or_problem;
 
 /// Ask which occurrence of a scheduled job is due.
 #[utoipa::path(
@@ -20,7 +22,7 @@ use crate::protocols::reply::json_or_problem;
     )
 )]
 pub(super) async fn schedule(context: RequestContext, uri: Uri) -> Response {
-    json_or_problem(async { context.service.schedule(&context.caller, read_query(&uri)?).await }.await)
+    answer_query(&context, &uri, Call::Schedule).await
 }
 
 /// Report the start or the end of an attempt to run a job. Idempotent.
@@ -60,4 +62,97 @@ pub(super) async fn jobs(context: RequestContext, uri: Uri) -> Response {
 )]
 pub(super) async fn forget_job(context: RequestContext, Body(forget): Body<ForgetJob>) -> Response {
     answer(&context, Call::ForgetJob(forget)).await
+}
+
+/// Ask which occurrence of a job is due, with paced attempts.
+#[utoipa::path(
+    get, path = "/v1/jobs/plan", tag = "jobs", params(GetPlan),
+    responses(
+        (status = 200, description = "What the caller does next", body = Plan),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 409, description = "`version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn plan(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::Plan).await
+}
+
+/// Ask whether to start the occurrence whose leases the caller holds.
+#[utoipa::path(
+    get, path = "/v1/jobs/may-start", tag = "jobs", params(GetPlan),
+    responses(
+        (status = 200, description = "The verdict", body = StartVerdict),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 409, description = "`version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn may_start(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::MayStart).await
+}
+
+/// List jobs with their occurrences and reasons.
+#[utoipa::path(
+    get, path = "/v1/jobs/records", tag = "jobs", params(ListJobs),
+    responses(
+        (status = 200, description = "A page of jobs", body = JobRecordPage),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 409, description = "`version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn job_records(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::JobRecords).await
+}
+
+/// Register a job's schedule. Idempotent.
+#[utoipa::path(
+    post, path = "/v1/jobs/register", tag = "jobs", request_body = RegisterJob,
+    responses(
+        (status = 204, description = "The job has this schedule"),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 409, description = "`version`, `full`", body = ErrorBody),
+    )
+)]
+pub(super) async fn register_job(context: RequestContext, Body(call): Body<RegisterJob>) -> Response {
+    answer(&context, Call::RegisterJob(call)).await
+}
+
+/// Report the start or the end of an attempt, with its limits and reason. Idempotent.
+#[utoipa::path(
+    post, path = "/v1/jobs/report", tag = "jobs", request_body = ReportAttempt,
+    responses(
+        (status = 204, description = "The attempt is recorded"),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 409, description = "`lost`, `not_yours`, `version`, `full`", body = ErrorBody),
+    )
+)]
+pub(super) async fn report_attempt(context: RequestContext, Body(call): Body<ReportAttempt>) -> Response {
+    answer(&context, Call::ReportAttempt(call)).await
+}
+
+/// Ask a job's schedulers to run it now.
+#[utoipa::path(
+    post, path = "/v1/jobs/run", tag = "jobs", request_body = RunJob,
+    responses(
+        (status = 200, description = "The request is stored", body = RequestedRun),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 404, description = "`not_found`: no such job has a schedule", body = ErrorBody),
+        (status = 409, description = "`cooldown` if the key is done; `held` if it runs, or another request waits; `version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn run_job(context: RequestContext, Body(call): Body<RunJob>) -> Response {
+    answer(&context, Call::RunJob(call)).await
+}
+
+/// Pause or resume a job. Idempotent.
+#[utoipa::path(
+    post, path = "/v1/jobs/pause", tag = "jobs", request_body = PauseJob,
+    responses(
+        (status = 204, description = "The job is paused or resumed"),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 404, description = "`not_found`: no such job has a schedule", body = ErrorBody),
+        (status = 409, description = "`version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn pause_job(context: RequestContext, Body(call): Body<PauseJob>) -> Response {
+    answer(&context, Call::PauseJob(call)).await
 }

@@ -36,11 +36,11 @@ pub(super) async fn answer_query<T: DeserializeOwned>(
 }
 
 pub(super) async fn answer(context: &RequestContext, call: Call) -> Response {
-    reply(match call {
-        Call::Tokens(list) if list.change.is_none() => {
-            context.service.list_tokens(&context.caller, list.deadline_ms).await
-        }
-        call => context.service.execute(&context.caller, call).await,
+    // The box keeps the futures of claims and extends small.
+    reply(if Service::needs_task(&call) {
+        Box::pin(context.service.answer(&context.caller, call)).await
+    } else {
+        context.service.execute(&context.caller, call).await
     })
 }
 

@@ -79,33 +79,16 @@ fn begin_call(
     let serial = outbox.begin(id, kind, Some(due));
     let serial = serial.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
     let responder = SessionResponder { outbox: Arc::clone(outbox), id, serial };
-    match call {
-        // Only these calls have a task of their own, because they query other members.
-        Call::Queue(request) => {
-            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
-            spawn(responder, async move { service.queue(&caller, request).await.map(Reply::Queue) });
-        }
-        Call::Schedule(request) => {
-            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
-            spawn(responder, async move { service.schedule(&caller, request).await.map(Reply::Schedule) });
-        }
-        Call::Queues(request) => {
-            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
-            spawn(responder, async move { service.queues(&caller, request).await.map(Reply::Queues) });
-        }
-        Call::Tokens(list) if list.change.is_none() => {
-            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
-            spawn(responder, async move { Ok(service.list_tokens(&caller, list.deadline_ms).await) });
-        }
-        call => service.submit(caller, call, responder),
+    if Service::needs_task(&call) {
+        let service = Arc::clone(service);
+        let caller = Arc::clone(caller);
+        tokio::spawn(
+            async move { responder.respond(CallResult::Reply(service.answer(&caller, call).await)) },
+        );
+    } else {
+        service.submit(caller, call, responder);
     }
     Ok(Some(due))
-}
-
-fn spawn(responder: SessionResponder, call: impl Future<Output = Result<Reply, Problem>> + Send + 'static) {
-    tokio::spawn(
-        async move { responder.respond(CallResult::Reply(call.await.unwrap_or_else(Reply::Error))) },
-    );
 }
 
 /// The number of steps that a bulk call counts against the session's quota. The number is capped,

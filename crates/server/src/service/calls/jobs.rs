@@ -1,14 +1,14 @@
-//! Lists the jobs, with their recent attempts.
+//! Lists the jobs, with their recent attempts and occurrences.
 
-use std::sync::Arc;
-
-use api::calls::Reply;
-use api::wire::{Code, JobAttempt, JobPage, JobView, ListJobs, NAMESPACE_DEFAULT, Problem};
-use lease::{Attempt, JOB_ATTEMPTS_MAX, JOBS_SINCE, Job, Key, Table, Token};
+use api::calls::{JobRecordPage, JobRecordView, Reply};
+use api::wire::{Code, JobPage, ListJobs, NAMESPACE_DEFAULT, Problem};
+use lease::{JOB_ATTEMPTS_MAX, JOBS_SINCE, Job, Jobs, Key, Table};
 
 use super::reads::LINEARIZABLE;
+use super::schedule::state_in;
 use crate::identity::Caller;
 use crate::os::clock::wall_millis;
+use crate::schedule::JobState;
 use crate::service::replies::page;
 use crate::service::replies::refusals::version_too_low;
 use crate::service::search::Found;
@@ -19,16 +19,38 @@ const PAGE_ATTEMPTS_MAX: usize = 8_000;
 
 const _: () = assert!(PAGE_ATTEMPTS_MAX * (300 + 6 * lease::NAME_BYTES_MAX) < lease::REPLY_BYTES_MAX);
 
-/// A job, and the token of its lease's current grant.
-type ListedJob = (Key, Arc<Job>, Option<Token>);
+/// With two occurrences and three reasons, an attempt needs up to this many times the room.
+const RECORD_WEIGHT: usize = 5;
+
+/// Which of the two lists a caller wants.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::service) enum Listing {
+    /// Released programs expect that each job has an attempt, so this omits the other jobs.
+    Attempts,
+    Records,
+}
 
 impl Service {
-    pub(in crate::service) fn jobs(&self, caller: &Caller, list: &ListJobs, responder: impl Responder) {
+    /// The jobs, for the metrics. This may take long, but holds the table's lock only briefly.
+    pub(in crate::service) fn job_views(&self, jobs: &Jobs) -> Vec<JobRecordView> {
+        let keys =
+            jobs.iter().map(|(namespace, name, _)| Key { namespace: namespace.clone(), name: name.clone() });
+        keys.map(|key| self.job_state(&key, None).at(wall_millis()).view(&key, 0, 0)).collect()
+    }
+
+    pub(in crate::service) fn jobs(
+        &self,
+        caller: &Caller,
+        list: &ListJobs,
+        listing: Listing,
+        responder: impl Responder,
+    ) {
         let request = || {
             let filter = parse::filter(list.namespace.as_deref(), list.prefix.as_deref(), None)?;
             let after = list.after.as_deref().map(page::parse).transpose()?;
             let attempts = attempts(list.attempts)?;
-            let limit = page::limit(list.limit)?.min(PAGE_ATTEMPTS_MAX / (attempts + 1));
+            let weight = if listing == Listing::Records { RECORD_WEIGHT } else { 1 };
+            let limit = page::limit(list.limit)?.min(PAGE_ATTEMPTS_MAX / (weight * attempts + 1));
             Ok((only_job(list)?, rights::visible(caller, filter), after, limit, attempts))
         };
         let (only, filter, after, limit, attempts) = match request() {
@@ -36,30 +58,31 @@ impl Service {
             Err(problem) => return responder.reject(problem),
         };
         let look = move |table: &Table| {
-            let with_grant = |(key, job): (Key, Arc<Job>)| {
-                let token = table.get(&key).and_then(|lease| lease.grant).map(|grant| grant.token);
-                (key, job, token)
-            };
-            let jobs: Vec<ListedJob> = match only {
+            let is_listed = |job: &Job| listing == Listing::Records || !job.recent().is_empty();
+            let keys: Vec<Key> = match only {
                 Some(key) => {
-                    let job = table.jobs().get(&key.namespace, key.name.as_str()).cloned();
-                    job.map(|job| with_grant((key, job))).into_iter().collect()
+                    let job = table.jobs().get(&key.namespace, key.name.as_str());
+                    job.filter(|job| is_listed(job)).map(|_| key).into_iter().collect()
                 }
-                // One extra job shows whether there is a next page.
-                None => table.jobs().list(&filter, after.as_ref()).take(limit + 1).map(with_grant).collect(),
+                None => {
+                    let listed = table.jobs().list(&filter, after.as_ref()).filter(|(_, job)| is_listed(job));
+                    // One extra job shows whether there is a next page.
+                    listed.take(limit + 1).map(|(key, _)| key).collect()
+                }
             };
-            (table.settings().cluster_version, jobs)
+            Vec::from_iter(keys.into_iter().map(|key| (state_in(table, &key), key)))
         };
+        let poll_ms = self.poll_ms();
         self.search(
             LINEARIZABLE,
             responder,
             move |table| {
-                let (version, jobs) = look(table);
-                let has_schedule =
-                    |(_, job, _): &ListedJob| job.recent().iter().any(|it| it.report.schedule.is_some());
-                let is_short = jobs.len() <= 1 && !jobs.iter().any(has_schedule);
+                let version = table.settings().cluster_version;
+                let jobs = look(table);
+                let is_short =
+                    jobs.len() <= 1 && jobs.iter().all(|(it, _)| it.job.record().registration.is_none());
                 let reply = move || match version {
-                    JOBS_SINCE.. => Reply::Jobs(page_of(&jobs, limit, attempts)),
+                    JOBS_SINCE.. => listing.reply(page_of(&jobs, limit, attempts, poll_ms)),
                     _ => Reply::Error(version_too_low(JOBS_SINCE, version)),
                 };
                 // Copying thousands of attempts, or searching a calendar, would hold the table's lock for too long.
@@ -87,31 +110,24 @@ fn attempts(requested: Option<u64>) -> Result<usize, Problem> {
     })
 }
 
-fn page_of(jobs: &[ListedJob], limit: usize, attempts: usize) -> JobPage {
-    let view = |(key, job, live): &ListedJob| JobView {
-        namespace: key.namespace.as_str().to_owned(),
-        name: key.name.as_str().to_owned(),
-        attempts: job.recent().iter().take(attempts).map(|attempt| attempt_of(attempt, *live)).collect(),
-        schedule: crate::schedule::view(job, *live, wall_millis(), false),
-        last_success: job.last_success().map(|attempt| attempt_of(attempt, *live)),
-    };
-    let next = (jobs.len() > limit).then(|| page::cursor(&jobs[limit - 1].0));
-    JobPage { jobs: jobs.iter().take(limit).map(view).collect(), next, now_ms: wall_millis() }
+fn page_of(jobs: &[(JobState, Key)], limit: usize, attempts: usize, poll_ms: u64) -> JobRecordPage {
+    let now_ms = wall_millis();
+    let mut page = JobRecordPage::default();
+    page.jobs =
+        jobs.iter().take(limit).map(|(state, key)| state.at(now_ms).view(key, attempts, poll_ms)).collect();
+    page.next = (jobs.len() > limit).then(|| page::cursor(&jobs[limit - 1].1));
+    page.now_ms = now_ms;
+    page
 }
 
-fn attempt_of(Attempt { token, holder, report }: &Attempt, live: Option<Token>) -> JobAttempt {
-    let state = match report.end {
-        Some(end) => end.outcome.as_str(),
-        None if live == Some(*token) => "running",
-        None => "lost",
-    };
-    JobAttempt {
-        occurrence: report.occurrence.as_str().to_owned(),
-        holder: holder.as_str().to_owned(),
-        token: token.as_u64(),
-        started_at_ms: report.started_at_ms,
-        ran_ms: report.end.map(|end| end.ran_ms),
-        state: state.to_owned(),
-        exit_code: report.end.and_then(|end| end.exit_code),
+impl Listing {
+    fn reply(self, page: JobRecordPage) -> Reply {
+        match self {
+            Listing::Records => Reply::JobRecords(page),
+            Listing::Attempts => {
+                let jobs = page.jobs.into_iter().map(|it| it.job).collect();
+                Reply::Jobs(JobPage { jobs, next: page.next, now_ms: page.now_ms })
+            }
+        }
     }
 }

@@ -8,6 +8,7 @@ pub(super) mod check;
 pub(super) mod claim_all;
 pub(super) mod hello;
 mod inline_task;
+mod job_changes;
 pub(super) mod jobs;
 mod keys;
 pub(super) mod members;

@@ -1,59 +1,118 @@
-//! The read that tells a runner which occurrence of its job is due.
+//! The reads that tell a runner which occurrence of its job is due, and whether it may start.
 
-use api::wire::{GetSchedule, Problem, SchedulePlan, ScheduleView};
+use std::time::Instant;
+
+use api::calls::{GetPlan, Plan, StartVerdict};
+use api::wire::{Code, Problem};
 use futures_util::future::join_all;
-use lease::{Jobs, Key, SCHEDULES_SINCE};
+use lease::{EndReason, Key, MARKER_INFIX, Name, SCHEDULES_SINCE, Table, Ttl};
 
-use crate::identity::{Caller, Operation, Scope};
+use crate::identity::{CallPermit, Caller, Operation, Scope};
 use crate::os::clock::wall_millis;
-use crate::schedule::{SKEW_MAX_MS, Schedule, plan, view, wrong_clock};
+use crate::schedule::{JobState, SKEW_MAX_MS, cluster_time, may_start, plan, wrong_clock};
 use crate::service::peer_query::{PeerQuery, admit};
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{Service, parse};
 
+/// How long after its release a runner may still report the end of its attempt.
+const REPORT_WITHIN: Ttl = lease::DEADLINE_DEFAULT;
+
+/// What a list needs to know of a job.
+pub(super) fn state_in(table: &Table, key: &Key) -> JobState {
+    JobState {
+        job: table.jobs().get(&key.namespace, key.name.as_str()).cloned().unwrap_or_default(),
+        live: table.get(key).and_then(|lease| Some(lease.grant?.token)),
+        cooldown_max_ms: table.settings().release_cooldown_max(&key.namespace).as_millis(),
+        ..JobState::default()
+    }
+}
+
 impl Service {
-    pub(crate) async fn schedule(
+    pub(in crate::service) async fn plan(
         &self,
         caller: &Caller,
-        request: GetSchedule,
-    ) -> Result<SchedulePlan, Problem> {
+        mut request: GetPlan,
+    ) -> Result<Plan, Problem> {
+        let (key, _permit) = self.admit_runner(caller, &request)?;
+        let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
+        self.read_barrier_at(SCHEDULES_SINCE).await?;
+        if !self.has_clock_near(request.now_ms).await? {
+            return wrong_clock(&request, wall_millis());
+        }
+        let clock_ms = cluster_time(request.now_ms, wall_millis());
+        if request.repeat {
+            // Otherwise the fleet's fastest clock would run every occurrence, and early.
+            request.now_ms = request.now_ms.min(clock_ms);
+        }
+        let latest = schedule.until(request.now_ms).next().map(|it| it.key);
+        let state = self.job_state(&key, latest.as_deref());
+        let plan = plan(&schedule, &request, &state.at(clock_ms), self.poll_ms())?;
+        if plan.step.due.is_none() {
+            self.calendars.count_poll(Instant::now());
+        }
+        Ok(plan)
+    }
+
+    pub(in crate::service) async fn may_start(
+        &self,
+        caller: &Caller,
+        request: GetPlan,
+    ) -> Result<StartVerdict, Problem> {
+        let (key, _permit) = self.admit_runner(caller, &request)?;
+        let Some(occurrence) = &request.key else {
+            return Err(Problem::new(Code::BadRequest, "may_start needs the occurrence's key: give it")
+                .in_field("key"));
+        };
+        let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
+        self.read_barrier_at(SCHEDULES_SINCE).await?;
+        let clock_ms = cluster_time(parse::wall_time("now_ms", request.now_ms)?, wall_millis());
+        let state = JobState { just_released: None, ..self.job_state(&key, None) };
+        Ok(may_start(&schedule, &request, &state.at(clock_ms), occurrence))
+    }
+
+    fn admit_runner(&self, caller: &Caller, request: &GetPlan) -> Result<(Key, CallPermit), Problem> {
         let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
-        let _permit = self.permit(caller, Operation::Get, scope)?;
+        let permit = self.permit(caller, Operation::Get, scope)?;
         let key = parse::key(&request.namespace, &request.name)?;
         parse::name(&format!("{}/for/2000-01-01T00:00_2", request.name)).map_err(|problem| Problem {
             message: format!("the job's name leaves no room for its keys: {}", problem.message),
             ..problem
         })?;
-        let schedule = Schedule::parse(&request.cron, &request.zone)?;
-        self.barrier().await?;
-        if self.cluster_version() < SCHEDULES_SINCE {
-            return Err(version_too_low(SCHEDULES_SINCE, self.cluster_version()));
-        }
-        if !self.has_clock_near(request.now_ms).await? {
-            return wrong_clock(&request, wall_millis());
-        }
-        let mut job = None;
-        let mut cooldown_max_ms = 0;
-        self.backend.peek(&mut |table, _| {
-            job = table.jobs().get(&key.namespace, key.name.as_str()).cloned();
-            cooldown_max_ms = table.settings().release_cooldown_max(&key.namespace).as_millis();
-        });
-        plan(&schedule, &request, job.as_deref(), cooldown_max_ms)
+        parse::attempts(request.attempts)?;
+        Ok((key, permit))
     }
 
-    /// The jobs with a schedule, for the metrics. This may take long, but holds the table's lock only briefly.
-    pub(in crate::service) fn schedules(&self, jobs: &Jobs) -> Vec<(Key, ScheduleView)> {
-        let mut views = Vec::new();
-        for (namespace, name, job) in jobs.iter() {
-            let key = Key { namespace: namespace.clone(), name: name.clone() };
-            let mut live = None;
-            if job.recent().iter().any(|it| it.report.end.is_none()) {
-                self.backend
-                    .peek(&mut |table, _| live = table.get(&key).and_then(|lease| Some(lease.grant?.token)));
-            }
-            views.extend(view(job, live, wall_millis(), true).map(|view| (key, view)));
-        }
-        views
+    /// Waits until this member's table is current, and checks its cluster version.
+    pub(super) async fn read_barrier_at(&self, needed: u32) -> Result<(), Problem> {
+        self.barrier().await?;
+        let version = self.cluster_version();
+        if version < needed { Err(version_too_low(needed, version)) } else { Ok(()) }
+    }
+
+    /// Reads a job from this member's table, with the markers of `occurrence` and of its request.
+    pub(super) fn job_state(&self, key: &Key, occurrence: Option<&str>) -> JobState {
+        let mut state = JobState::default();
+        self.backend.peek(&mut |table, reading| {
+            state = state_in(table, key);
+            state.lacks_room = table.validate_job_capacity(&key.namespace, &key.name).is_err();
+            let release =
+                table.get(key).and_then(|lease| lease.last_end).filter(|end| end.why == EndReason::Released);
+            state.just_released =
+                release.filter(|end| end.at.until(reading.now) < REPORT_WITHIN).map(|end| end.token);
+            let is_taken = |occurrence: &&str| {
+                let marker = Name::parse(&[key.name.as_str(), MARKER_INFIX, occurrence].concat());
+                marker.is_ok_and(|name| !table.is_free(&Key { namespace: key.namespace.clone(), name }))
+            };
+            let requested = state.job.request().map(|it| it.occurrence.as_str());
+            state.taken =
+                occurrence.into_iter().chain(requested).filter(is_taken).map(str::to_owned).collect();
+        });
+        state
+    }
+
+    /// How long schedulers sleep now.
+    pub(super) fn poll_ms(&self) -> u64 {
+        self.calendars.poll_ms(Instant::now())
     }
 
     /// Whether any member agrees with a caller's clock. One member with a wrong clock must stop no job.

@@ -137,11 +137,13 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
         Command::Extend { token, .. }
         | Command::ExtendWithValue { token, .. }
         | Command::Report { token, .. }
+        | Command::ReportAttempt { token, .. }
         | Command::EndCooldown { token }
         | Command::Release { token } => (*token, false),
         Command::Transfer { token, .. } | Command::ReleaseWithCooldown { token, .. } => (*token, true),
         Command::Revoke { token, heir, .. } => (*token, heir.is_some()),
         Command::GrantNext(_)
+        | Command::ChangeJob { .. }
         | Command::ForgetJob { .. }
         | Command::Txn(_)
         | Command::Reclaim(_)

@@ -73,7 +73,7 @@ impl Monitor {
             tokens: metrics::token_expiries(credentials.values(), now),
             limits: limits::of_member(&self.service),
             jobs: Jobs::default(),
-            schedules: Vec::new(),
+            job_views: Vec::new(),
             keyspaces,
             key_watches: self.service.backend.key_watches() as u64,
             etcd_calls: self.service.requests.etcd_calls(),
@@ -94,13 +94,13 @@ impl Monitor {
         sample.open_files = metrics::open_files().await;
         let service = Arc::clone(&self.service);
         let turn = Arc::clone(&self.scrape).lock_owned().await;
-        // Each job has two series. On a client thread, encoding many of them would delay extends.
+        // Each job has several series. On a client thread, encoding many of them would delay extends.
         let text = spawn_blocking(move || {
             let _turn = turn;
             sample.limits.extend(limits::of_table(&service));
             service.backend.peek(&mut |table, _| sample.jobs = table.jobs().clone());
-            let schedules = service.schedules(&sample.jobs);
-            metrics::encode(Sample { logins, schedules, ..sample })
+            let job_views = service.job_views(&sample.jobs);
+            metrics::encode(Sample { logins, job_views, ..sample })
         });
         text.await.unwrap_or_default()
     }

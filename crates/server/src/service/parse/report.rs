@@ -1,7 +1,7 @@
 //! Validates the report of a job's attempt.
 
 use api::wire::{Code, Problem};
-use lease::{AttemptEnd, AttemptOutcome, Quoted, Report};
+use lease::{AttemptEnd, AttemptOutcome, EscapedText, Quoted, Reason, Report, WHY_BYTES_MAX};
 
 use crate::schedule::Schedule;
 
@@ -11,14 +11,8 @@ pub(crate) const REPORT_MS_MAX: u64 = 8_640_000_000_000_000;
 /// Validates the fields of a report that describe the attempt.
 pub(in crate::service) fn report(report: &api::wire::Report) -> Result<Report, Problem> {
     let invalid = |field, message: String| Err(Problem::new(Code::BadRequest, message).in_field(field));
-    for (field, millis) in [("started_at_ms", report.started_at_ms), ("ran_ms", report.ran_ms.unwrap_or(0))] {
-        if millis > REPORT_MS_MAX {
-            return invalid(
-                field,
-                format!("{field} {millis} is out of bounds: give 0 to {REPORT_MS_MAX} milliseconds"),
-            );
-        }
-    }
+    wall_time("started_at_ms", report.started_at_ms)?;
+    wall_time("ran_ms", report.ran_ms.unwrap_or(0))?;
     let end = match (&report.outcome, report.ran_ms) {
         (None, None) if report.exit_code.is_none() => None,
         (None, _) => {
@@ -46,4 +40,26 @@ pub(in crate::service) fn report(report: &api::wire::Report) -> Result<Report, P
         _ => return invalid("zone", "a schedule has both cron and zone: give the other too".to_owned()),
     };
     Ok(Report { occurrence, schedule, started_at_ms: report.started_at_ms, end })
+}
+
+pub(in crate::service) fn wall_time(field: &str, millis: u64) -> Result<u64, Problem> {
+    if millis > REPORT_MS_MAX {
+        let message = format!("{field} {millis} is out of bounds: give 0 to {REPORT_MS_MAX} milliseconds");
+        return Err(Problem::new(Code::BadRequest, message).in_field(field));
+    }
+    Ok(millis)
+}
+
+pub(in crate::service) fn attempts(limit: Option<u32>) -> Result<Option<u32>, Problem> {
+    if limit == Some(0) {
+        let message = "attempts 0 is out of bounds: give at least 1, or pause the job";
+        return Err(Problem::new(Code::BadRequest, message).in_field("attempts"));
+    }
+    Ok(limit)
+}
+
+/// Escapes and cuts any text so that it can be stored. An odd message must not cost its report.
+pub(in crate::service) fn shortened(text: &str) -> Result<Reason, Problem> {
+    let escaped = EscapedText(&text[..text.floor_char_boundary(WHY_BYTES_MAX)]).to_string();
+    super::reason(&escaped[..escaped.floor_char_boundary(WHY_BYTES_MAX)])
 }

@@ -136,7 +136,7 @@ fn full(request: &LeaseRequest, what: Resource, limit: u64) -> Problem {
         }
         Resource::Pins => (format!("pins on {}", lease_label(request)), "remove one with `tenure unpin`"),
         Resource::Jobs => (format!("jobs in namespace {namespace}"), limit_remedy("jobs")),
-        Resource::Namespaces if matches!(request.action, LeaseAction::Report(_)) => {
+        Resource::Namespaces if matches!(request.action, LeaseAction::Report(_) | LeaseAction::ChangeJob) => {
             ("namespaces with jobs".to_owned(), limit_remedy("job_namespaces"))
         }
         Resource::Namespaces => ("namespaces".to_owned(), limit_remedy("namespaces")),

@@ -1,0 +1,128 @@
+//! The calls that change a job's record: reports, registrations, pauses and requests for a run.
+
+use api::calls::{PauseJob, RegisterJob, Reply, ReportAttempt, RunJob};
+use api::wire::{Problem, Report};
+use lease::job_records::{AttemptDetails, JobChange};
+use lease::{JOB_RECORDS_SINCE, Key, MARKER_INFIX, ScheduleText};
+use tokio::sync::oneshot;
+
+use crate::identity::{AuditOutcome, CallPermit, Caller, Operation, Scope};
+use crate::os::clock::wall_millis;
+use crate::schedule::{Schedule, cluster_time, is_key_of_unit};
+use crate::service::prepare::{self, Draft, PrepareResult};
+use crate::service::{Service, parse, unanswered};
+
+impl Service {
+    /// Prepares a report without details, as runners before cluster version 12 send it.
+    pub(in crate::service) fn prepare_report(&self, caller: &Caller, report: Report) -> PrepareResult<Draft> {
+        if self.cluster_version() < JOB_RECORDS_SINCE {
+            let parsed = parse::report(&report)?;
+            return prepare::report(caller, report, parsed, None);
+        }
+        let mut call = ReportAttempt::default();
+        call.once_each = is_key_of_unit(&report.occurrence, report.started_at_ms);
+        *call.report = report;
+        self.prepare_attempt(caller, call)
+    }
+
+    pub(in crate::service) fn prepare_attempt(
+        &self,
+        caller: &Caller,
+        call: ReportAttempt,
+    ) -> PrepareResult<Draft> {
+        let report = Report { deadline_ms: call.deadline_ms.or(call.report.deadline_ms), ..*call.report };
+        let parsed = parse::report(&report)?;
+        let key = parse::key(&report.namespace, &report.name)?;
+        let mut details = AttemptDetails::guess(&parsed);
+        details.reported_at_ms = cluster_time(details.reported_at_ms, wall_millis());
+        details.reason = call.reason.as_deref().map(parse::shortened).transpose()?;
+        details.max_time_ms = call.max_time_ms;
+        details.attempts_max = parse::attempts(call.attempts)?;
+        details.is_once_each = call.once_each;
+        details.is_respelled = parsed.schedule.as_ref().is_some_and(|it| self.is_respelled(&key, it));
+        prepare::report(caller, report, parsed, Some(details))
+    }
+
+    pub(in crate::service) fn prepare_registration(&self, call: &RegisterJob) -> PrepareResult<Draft> {
+        let key = parse::key(&call.namespace, &call.name)?;
+        let schedule = Schedule::parse(&call.cron, &call.zone)?.text().clone();
+        let change = JobChange::Register { is_respelled: self.is_respelled(&key, &schedule), schedule };
+        prepare::change_job(key, parse::wall_time("now_ms", call.now_ms)?, change, call.deadline_ms)
+    }
+
+    /// Whether a job has the same schedule under another text.
+    fn is_respelled(&self, key: &Key, text: &ScheduleText) -> bool {
+        let state = self.job_state(key, None);
+        state.job.record().registration.as_ref().is_some_and(|it| {
+            it.schedule != *text
+                && Schedule::of(text).is_ok_and(|new| new.is_same_as(&it.schedule, wall_millis()))
+        })
+    }
+
+    pub(in crate::service) async fn pause_job(
+        &self,
+        caller: &Caller,
+        call: PauseJob,
+    ) -> Result<Reply, Problem> {
+        let scope = Scope::Lease { namespace: &call.namespace, name: &call.name, holder: None };
+        let operation = if call.paused { Operation::PauseJob } else { Operation::ResumeJob };
+        let permit = self.permit(caller, operation, scope)?;
+        let result = async {
+            let key = parse::key(&call.namespace, &call.name)?;
+            self.read_barrier_at(JOB_RECORDS_SINCE).await?;
+            let state = self.job_state(&key, None);
+            let ledger = state.at(wall_millis());
+            if ledger.record.paused().is_none() {
+                ledger.schedule(&call.name)?;
+            }
+            let by = parse::shortened(&caller.principal.name)?;
+            let change = if call.paused { JobChange::Pause { by } } else { JobChange::Resume };
+            self.commit(caller, prepare::change_job(key, wall_millis(), change, call.deadline_ms)).await
+        };
+        audited(permit, result.await)
+    }
+
+    pub(in crate::service) async fn run_job(&self, caller: &Caller, call: RunJob) -> Result<Reply, Problem> {
+        let scope = Scope::Lease { namespace: &call.namespace, name: &call.name, holder: None };
+        let permit = self.permit(caller, Operation::RunJob, scope)?;
+        match self.request_run(caller, &call).await {
+            Ok(run) => audited(permit.about(&run.key), Ok(Reply::Requested(run))),
+            Err(problem) => audited(permit, Err(problem)),
+        }
+    }
+
+    async fn request_run(&self, caller: &Caller, call: &RunJob) -> Result<api::calls::RequestedRun, Problem> {
+        let key = parse::key(&call.namespace, &call.name)?;
+        let wanted = call.key.as_deref().map(Schedule::normal_key);
+        self.read_barrier_at(JOB_RECORDS_SINCE).await?;
+        let now_ms = wall_millis();
+        let state = self.job_state(&key, wanted.as_deref());
+        let ledger = state.at(now_ms);
+        let Some(due) = ledger.occurrence_to_run(&call.name, wanted.as_deref())? else {
+            return Ok(ledger.waiting_request(self.poll_ms()).unwrap_or_default());
+        };
+        // A marker with an invalid name would end the job's schedulers.
+        parse::name(&[&call.name, MARKER_INFIX, &due.key].concat())?;
+        let by = parse::shortened(&caller.principal.name)?;
+        let reply = ledger.describe_request(&due.key, by.as_str(), now_ms, self.poll_ms());
+        let change =
+            JobChange::Run { occurrence: parse::name(&due.key)?, scheduled_at_ms: due.scheduled_at_ms, by };
+        self.commit(caller, prepare::change_job(key, now_ms, change, call.deadline_ms)).await?;
+        Ok(reply)
+    }
+
+    /// Proposes a command, and waits for its result.
+    async fn commit(&self, caller: &Caller, prepared: PrepareResult<Draft>) -> Result<Reply, Problem> {
+        let (sender, result) = oneshot::channel();
+        self.propose(caller, prepared, sender);
+        match self.reply_of(result.await.map_err(|_| unanswered(true))?) {
+            Reply::Error(problem) => Err(problem),
+            reply => Ok(reply),
+        }
+    }
+}
+
+fn audited(permit: CallPermit, result: Result<Reply, Problem>) -> Result<Reply, Problem> {
+    permit.finish(result.as_ref().map_or_else(AuditOutcome::of, |_| AuditOutcome::Effective("done")), None);
+    result
+}
