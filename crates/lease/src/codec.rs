@@ -33,8 +33,8 @@
 //!     18  end cooldown           token u64
 //!     19  reclaim namespace      namespace text, token of its last end u64
 //!     20  reclaim keyspace       namespace text, revision i64
-//!     21  report attempt         token u64, report, details
-//!     22  change job  key, time u64 Unix ms, job change
+//!     21  report attempt         token u64, report, details (from cluster version 12 on)
+//!     22  change job  key, time u64 Unix ms, job change (likewise)
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns

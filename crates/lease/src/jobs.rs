@@ -76,7 +76,7 @@ impl Job {
         let mut record = self.take_record();
         // Waits that time out can displace a long run from the attempts, but not from its summary.
         let summarized = record.occurrences.iter().map(|it| &it.last).find(|it| it.token == attempt.token);
-        let earlier_end = summarized.or(self.attempt(attempt.token)).map(|it| it.report.end);
+        let earlier_end = self.attempt(attempt.token).or(summarized).map(|it| it.report.end);
         self.add(attempt.clone());
         let is_news = match earlier_end {
             Some(end) => end.is_none() && attempt.report.end.is_some(),

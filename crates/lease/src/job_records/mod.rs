@@ -108,7 +108,7 @@ pub enum JobChange {
     },
     /// Ends the pause, if there is one.
     Resume,
-    /// Replaces the request.
+    /// Replaces the request, unless the job is paused.
     Run {
         /// The key to run.
         occurrence: Name,
@@ -151,6 +151,7 @@ impl JobRecord {
                     pause.until_ms.get_or_insert(at_ms);
                 }
             }
+            JobChange::Run { .. } if self.paused().is_some() => {}
             JobChange::Run { occurrence, scheduled_at_ms, by } => {
                 let summary = self.summary(occurrence.as_str());
                 self.request = Some(RunRequest {
