@@ -37,7 +37,7 @@ type request struct {
 	// isConfirmation marks the request that confirms a grant.
 	isConfirmation bool
 
-	// sendsDate adds the wall clock to the query of each attempt.
+	// sendsDate adds the wall clock to the body or the query of each attempt.
 	sendsDate bool
 
 	// onFault is optional. It receives the error of each attempt that fails or times out.
@@ -128,7 +128,9 @@ func (a *attempt) prepare(cluster *cluster, r request, out *httpRequest) error {
 		a.lifetime = left + effectMargin
 		a.notAfter = a.sentAt + a.lifetime
 	}
-	if r.sendsDate {
+	if r.sendsDate && r.body != nil {
+		r.body.Date = time.Now().UnixMilli()
+	} else if r.sendsDate {
 		out.path += fmt.Sprint("&now_ms=", time.Now().UnixMilli())
 	}
 	a.delayMax = r.allowedDelay(a.sentAt)
@@ -142,7 +144,7 @@ func (r request) priority(ctx context.Context) transport.Priority {
 	switch {
 	case r.path == pathExtend || r.isConfirmation:
 		return transport.Extend
-	case r.path == pathRelease || r.path == pathTransfer || r.path == pathReport:
+	case r.path == pathRelease || r.path == pathTransfer || isReport(r.path):
 		return transport.Release
 	case ctx.Value(anyLeaseKey{}) != nil:
 		return transport.UnderLease

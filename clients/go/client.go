@@ -21,18 +21,21 @@ type Client struct {
 	log       *slog.Logger
 	isLazy    bool // Open has created the client, so the cluster may never have responded
 
-	working     context.Context // ends when Close begins
-	stopWorks   context.CancelFunc
-	open        context.Context // ends when Close stops waiting for works
-	beginClose  context.CancelFunc
-	cleanup     context.Context // ends when Close stops waiting for releases
-	stopCleanup context.CancelFunc
-	mu          sync.Mutex     // orders the end of working and open with additions to works and tasks
-	works       sync.WaitGroup // terms of Lead whose work runs, and calls of Do and of jobs
-	tasks       sync.WaitGroup // calls, leases and cleanups
-	chores      chores
-	warnedPools sync.Map // names of pools whose size the log has reported
-	heldSlots   sync.Map // the grantID of each slot that a Lease has, until its release
+	working      context.Context // ends when Close begins
+	stopWorks    context.CancelFunc
+	finishing    context.Context // ends when Close has waited for finishers
+	endFinishing context.CancelFunc
+	open         context.Context // ends when Close stops waiting for works
+	beginClose   context.CancelFunc
+	cleanup      context.Context // ends when Close stops waiting for releases
+	stopCleanup  context.CancelFunc
+	mu           sync.Mutex     // orders the ends of these contexts with additions to the groups below
+	finishers    sync.WaitGroup // jobs with WithFinishWithin, until their end or cancellation
+	works        sync.WaitGroup // terms of Lead whose work runs, and calls of Do and of jobs
+	tasks        sync.WaitGroup // calls, leases and cleanups
+	chores       chores
+	warnedPools  sync.Map // names of pools whose size the log has reported
+	heldSlots    sync.Map // the grantID of each slot that a Lease has, until its release
 
 	shutdownBudget shutdownBudget
 	scheduleTurns  chan struct{} // has an element for each turn in use; see awaitTurn
@@ -93,6 +96,7 @@ func newClient(cluster *cluster) *Client {
 	c.scheduleTurns = make(chan struct{}, scheduleTurns)
 	c.chores.added = make(chan struct{}, 1)
 	c.working, c.stopWorks = context.WithCancel(context.Background())
+	c.finishing, c.endFinishing = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancel(context.Background())
 	c.cleanup, c.stopCleanup = context.WithCancel(context.Background())
 	return c
@@ -104,7 +108,8 @@ func newClient(cluster *cluster) *Client {
 //
 // Before that, Close cancels each job and the work of each [Client.Do] and [Election.Lead], and waits
 // up to 3 s for them. The leases of a job or work that still runs are not released, and end after
-// their ttl. That also applies to a work that calls Close itself.
+// their ttl. That also applies to a work that calls Close itself. A job with [WithFinishWithin] first
+// gets that time to finish.
 func (c *Client) Close() error {
 	c.endWorks()
 	c.mu.Lock()
@@ -122,11 +127,12 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// beginWork registers a term, a job or a call of Do with Close. It returns false if Close has begun.
-func (c *Client) beginWork() bool {
+// beginWork registers a term, a job or a call of Do with Close. It returns false if Close has
+// ended allowed, which is working or finishing.
+func (c *Client) beginWork(allowed context.Context) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.working.Err() != nil {
+	if allowed.Err() != nil {
 		return false
 	}
 	c.works.Add(1)
@@ -136,6 +142,10 @@ func (c *Client) beginWork() bool {
 func (c *Client) endWorks() {
 	c.mu.Lock()
 	c.stopWorks()
+	c.mu.Unlock()
+	c.finishers.Wait()
+	c.mu.Lock()
+	c.endFinishing()
 	c.mu.Unlock()
 	waiting, cancel := context.WithTimeout(c.open, workStopMax)
 	defer cancel()

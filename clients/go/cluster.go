@@ -91,6 +91,15 @@ func (c *cluster) hasVersion(version int) bool {
 	return c.version >= version
 }
 
+// noteVersion applies an upgrade that a call has seen before followVersion does.
+func (c *cluster) noteVersion(w welcome) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if w.Cluster == c.id {
+		c.version = max(c.version, w.ClusterVersion)
+	}
+}
+
 // allowsDirect reports whether an acquire may ask for a grant that needs no confirmation. A unit
 // cannot list leases, so it could not find the slot of a cancelled call.
 func (c *cluster) allowsDirect(isPool bool) bool {

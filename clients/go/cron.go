@@ -16,41 +16,31 @@ import (
 // ScheduledJob is a [Job] that also gets the scheduled time of its occurrence, in UTC.
 type ScheduledJob func(ctx context.Context, lease *Lease, key string, scheduledAt time.Time) error
 
-// scheduleStep is the cluster's instruction to run an occurrence, or else to sleep.
-type scheduleStep struct {
-	Cron string `json:"cron"`
-	Zone string `json:"zone"`
-	Due  *struct {
-		Key         string `json:"key"`
-		ScheduledAt int64  `json:"scheduled_at_ms"`
-	} `json:"due"`
-	Remember Millis   `json:"remember_ms"`
-	Timeout  Millis   `json:"timeout_ms"`
-	Wait     Millis   `json:"wait_ms"`
-	After    int64    `json:"after_ms"`
-	Warnings []string `json:"warnings"`
-}
-
 // Schedule runs a job at the times of a cron expression such as "0 3 * * *", in a zone such as
 // "Europe/London". Each occurrence runs on one of the callers, as with [Client.OnceFor]. The default
-// stop margin is a fifth of the ttl. See also [WithMaxTime] and [WithCatchUp].
+// stop margin is a fifth of the ttl. See also [WithMaxTime], [WithCatchUp], [WithAttempts] and
+// [WithReportMessages].
 //
 // When ctx ends or the client closes, Schedule cancels the job, waits for it, releases the leases,
-// and returns nil. It logs a failed run or an outage, and continues. It does not recover a panic.
-// It fails as [Election.Lead] does, and with [ErrRefused] below cluster version 10.
+// and returns nil. [WithFinishWithin] delays that cancellation.
+//
+// Schedule logs a failed run or an outage, and continues. The job runs on the caller's goroutine, so
+// a panic or [runtime.Goexit] reaches the caller, after Schedule has reported and logged it.
+// Schedule fails as [Election.Lead] does, and with [ErrRefused] below cluster version 10.
 func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job ScheduledJob, opts ...Option) error {
+	s := &scheduler{client: c, name: name, job: job, query: c.query("name", name)}
+	opts = plus(opts, func(o *options) { o.scheduler = s })
 	o, err := c.options([]string{name}, opts)
 	switch {
 	case err != nil:
 		return err
 	case job == nil:
 		return invalid("bad_request", "Schedule needs a function, but got nil")
-	case o.slots != nil || o.remember != nil || o.timeout != clock.Never:
-		return invalid("bad_request", "Schedule cannot use WithSlots, WithRemember or WithTimeout: to limit a run, use WithMaxTime")
-	case o.catchUp != nil && *o.catchUp < 0:
-		return invalid("bad_request", "WithCatchUp(%v) is negative: use 0 or more", *o.catchUp)
 	}
-	s := scheduler{client: c, name: name, job: job, query: c.query("name", name)}
+	if err := o.validateForSchedule(); err != nil {
+		return err
+	}
+	s.scheduleOptions = o.scheduleOptions
 	s.opts = append([]Option{WithStopMargin(o.ttl / 5)}, opts...)
 	s.query.Set("cron", cron)
 	s.query.Set("zone", zone)
@@ -76,11 +66,15 @@ func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job Sche
 
 // scheduler is one call of Schedule.
 type scheduler struct {
+	scheduleOptions
 	client *Client
 	name   string
 	job    ScheduledJob
 	opts   []Option
-	query  url.Values // of the next request
+	query  url.Values // of the next request, without the fields that need plansVersion
+
+	versionWarning  sync.Once
+	registerWarning sync.Once
 }
 
 // awaitTurn limits how many schedules start at once. Otherwise thousands would each take a marker,
@@ -95,7 +89,7 @@ func (c *Client) awaitTurn(ctx context.Context) (endTurn func(), _ error) {
 }
 
 // step asks the cluster what to do, and does it.
-func (s scheduler) step(ctx context.Context) error {
+func (s *scheduler) step(ctx context.Context) error {
 	endTurn, err := s.client.awaitTurn(ctx)
 	if err != nil {
 		return err
@@ -108,7 +102,7 @@ func (s scheduler) step(ctx context.Context) error {
 	}
 	askedAt := clock.Now()
 	read := request{
-		path: "/v1/schedule?" + s.query.Encode(), deadline: askedAt + scheduleReadMax,
+		path: s.stepPath(), deadline: askedAt + scheduleReadMax,
 		sendsDate: true, waits: true, triesAllMembers: true,
 	}
 	var step scheduleStep
@@ -119,6 +113,9 @@ func (s scheduler) step(ctx context.Context) error {
 	for _, warning := range step.Warnings {
 		s.client.log.Warn("tenure: "+warning, "job", s.name)
 	}
+	if step.Register {
+		s.register(ctx, step)
+	}
 	if step.Due != nil {
 		return s.run(ctx, step, endTurn)
 	}
@@ -128,7 +125,7 @@ func (s scheduler) step(ctx context.Context) error {
 }
 
 // run tries the due occurrence once. It returns only an error that must end Schedule.
-func (s scheduler) run(ctx context.Context, step scheduleStep, endTurn func()) error {
+func (s *scheduler) run(ctx context.Context, step scheduleStep, endTurn func()) error {
 	// A run that waits for another replica must not delay the other schedules.
 	turn, cancel := clock.WithRunningTimeout(ctx, turnMax, nil)
 	defer cancel()
@@ -142,12 +139,22 @@ func (s scheduler) run(ctx context.Context, step scheduleStep, endTurn func()) e
 		WithTimeout(step.Timeout.Duration()),
 		func(o *options) { o.cron, o.zone, o.isService = step.Cron, step.Zone, true },
 	}, s.opts...)
+	hasReturned := false
+	defer func() {
+		if !hasReturned {
+			s.client.log.Error("tenure: a schedule has ended, because its job has panicked or called runtime.Goexit",
+				"job", s.name, "occurrence", step.Due.Key)
+		}
+	}()
 	result, err := s.client.OnceFor(ctx, s.name, step.Due.Key, job, opts...)
+	hasReturned = true
 	if !result.Ran && fatalError(err) != nil {
 		return err
 	}
-	isShutdown := ctx.Err() != nil && errors.Is(err, ctx.Err()) || errors.Is(err, ErrClosed)
-	if err != nil && !isShutdown {
+	// A job can also return the ErrClosed of another client.
+	isClose := s.client.working.Err() != nil && errors.Is(err, ErrClosed)
+	isShutdown := isClose || ctx.Err() != nil && errors.Is(err, ctx.Err())
+	if err != nil && err != errSkipped && !isShutdown {
 		s.client.log.Warn("tenure: a scheduled run has failed", "job", s.name, "occurrence", result.Key, "error", err)
 	}
 	return nil

@@ -6,25 +6,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
-
-	"tenure/internal/clock"
 )
 
-// run runs the job. Then it releases the marker, reports the outcome, and releases the job's lease.
+// run runs the job. It also calls finish if the job panics.
 func (r *jobRun) run(call *jobCall, job Job) (err error) {
 	leases := []*Lease{r.lease}
 	if !r.atMostOnce {
 		leases = append(leases, r.marker)
 		defer r.followMarker()()
 	}
-	start := clock.Now()
+	call.onTimeLimit = func() {
+		r.client.log.Warn("tenure: a job has reached its time limit; its leases stay held until it returns",
+			"job", r.name, "occurrence", r.key, "limit", r.maxTime)
+	}
 	defer func() {
-		ran := clock.Now() - start
-		if unrecorded := r.releaseMarker(call); unrecorded != nil {
+		if unrecorded := r.finish(call); unrecorded != nil {
 			err = errors.Join(err, unrecorded)
 		}
-		r.finish(call.outcome, ran)
+		r.warnOfOverrun(call.jobEnd)
 	}()
 	work := func(ctx context.Context, lease *Lease) error { return job(ctx, lease, r.key) }
 	return call.execute(work, leases...)
@@ -54,7 +53,7 @@ func (r *jobRun) releaseMarker(call *jobCall) error {
 	}
 	var how handover
 	if call.counts(r.options) {
-		how = handover{cooldown: r.cooldown, caller: call.ctx}
+		how = handover{cooldown: r.cooldown, caller: call.running}
 	}
 	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
 	if err := r.marker.giveUp(context.Background(), how); err != nil && how.hasCooldown() {
@@ -64,18 +63,35 @@ func (r *jobRun) releaseMarker(call *jobCall) error {
 	return nil
 }
 
-// finish reports the outcome, and releases the job's lease. A loss of that lease no longer matters.
-func (r *jobRun) finish(outcome string, ran time.Duration) {
-	if outcome == outcomeTimedOut && !r.canReportTimeouts {
-		outcome = outcomeTerminated
+// finish reports the outcome, and releases both leases. Its error is that of releaseMarker.
+func (r *jobRun) finish(call *jobCall) error {
+	ctx := context.Background()
+	defer r.lease.Unlock(ctx) // A failed release continues in the background.
+	hasFailed := call.outcome == outcomeFailed || call.outcome == outcomeTimedOut
+	if hasFailed && !call.counts(r.options) && r.client.cluster.hasVersion(plansVersion) {
+		// The cluster must count the failure before the next waiter asks whether it may start.
+		r.report(ctx, r.lease, call.jobEnd)
+		return r.releaseMarker(call)
 	}
-	r.report(context.Background(), r.lease, outcome, ran)
-	_ = r.lease.Unlock(context.Background()) // A failed release continues in the background.
+	err := r.releaseMarker(call)
+	r.report(ctx, r.lease, call.jobEnd)
+	return err
 }
 
-// report tells the cluster of the outcome, or of the start if outcome is empty. Reports are only for
-// display, so a failure changes nothing.
-func (r *jobRun) report(ctx context.Context, held *Lease, outcome string, ran time.Duration) {
+func (r *jobRun) warnOfOverrun(end jobEnd) {
+	if end.outcome != outcomeTimedOut || end.ran-r.maxTime < overrunMax {
+		return
+	}
+	message := "tenure: a job has ignored its cancellation, and counts as timed out"
+	if !r.atMostOnce {
+		message += "; other replicas repeat it, unless a schedule limits the attempts with WithAttempts"
+	}
+	r.client.log.Warn(message, "job", r.name, "occurrence", r.key, "limit", r.maxTime, "ran", end.ran)
+}
+
+// report tells the cluster of the end, or of the start if end is zero. Reports decide nothing about
+// exclusion, so the run continues after a failure.
+func (r *jobRun) report(ctx context.Context, held *Lease, end jobEnd) {
 	if !r.canReport {
 		return
 	}
@@ -84,12 +100,21 @@ func (r *jobRun) report(ctx context.Context, held *Lease, outcome string, ran ti
 	report := held.claimant.grantRequest(pathReport)
 	report.body.Name, report.body.Cron, report.body.Zone = r.name, r.cron, r.zone
 	report.body.Occurrence, report.body.StartedAt = r.key, r.startedAt.UnixMilli()
-	if outcome != "" {
-		ms := ran.Milliseconds()
-		report.body.Outcome, report.body.Ran = outcome, &ms
+	if end.outcome != "" {
+		ms := end.ran.Milliseconds()
+		report.body.Outcome, report.body.Ran = end.outcome, &ms
+	}
+	if r.client.cluster.hasVersion(plansVersion) {
+		report.path = pathReportAttempt
+		report.body = &command{
+			Report: report.body, Reason: end.reason,
+			MaxTime: r.maxTime.Milliseconds(), Attempts: r.attempts, OnceEach: r.isOnceEach,
+		}
+	} else if end.outcome == outcomeTimedOut && !r.canReportTimeouts {
+		report.body.Outcome = outcomeTerminated
 	}
 	_, _, err := r.client.cluster.send(ctx, report)
-	isOldCluster := problemOf(err).is("version", "bad_request", "not_found")
+	isOldCluster := report.path == pathReport && problemOf(err).is("version", "bad_request", "not_found")
 	if err != nil && !isOldCluster && ctx.Err() == nil {
 		// A blocked log must not delay the job or its release.
 		go r.client.log.Warn("tenure: cannot report a run; `tenure jobs` may not show it",

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"tenure/internal/clock"
 )
 
 // The outcomes of a job, as in a report.
@@ -16,20 +18,33 @@ const (
 	outcomeWaitTimedOut = "wait_timed_out" // the caller had the marker, but not the job's lease
 )
 
+// jobEnd is what a report says about the end of an attempt.
+type jobEnd struct {
+	outcome string
+	reason  string // why the attempt did not succeed
+	ran     time.Duration
+}
+
 // jobCall is a call of Do, Once or OnceFor. It decides the outcome of a job.
 type jobCall struct {
 	caller  context.Context
 	ctx     context.Context // ends with caller, or when Close begins
-	outcome string          // set when the job returns or panics
+	running context.Context // the parent of the job's context: ctx, unless allowFinish replaces it
+
+	onTimeLimit func() // must be set if the job has a time limit
+
+	jobEnd            // set when the job returns or panics
+	wasCancelled bool // the job has returned an error after the end of its context
 }
 
 // beginJob registers a call with Close, until the call of end.
 func (c *Client) beginJob(caller context.Context) (_ *jobCall, end func(), _ error) {
-	if !c.beginWork() {
+	allowed := c.workingFor(caller)
+	if !c.beginWork(allowed) {
 		return nil, nil, &Error{Kind: ErrUnavailable, cause: ErrClosed}
 	}
-	ctx, cancel := endingWith(caller, c.working, ErrClosed)
-	return &jobCall{caller: caller, ctx: ctx}, func() {
+	ctx, cancel := endingWith(caller, allowed, ErrClosed)
+	return &jobCall{caller: caller, ctx: ctx, running: ctx}, func() {
 		cancel()
 		c.works.Done()
 	}, nil
@@ -38,13 +53,16 @@ func (c *Client) beginJob(caller context.Context) (_ *jobCall, end func(), _ err
 // execute runs the job, which gets the first of the leases. A job that returns nil after its
 // cancellation may have stopped early, so execute then returns an error.
 func (j *jobCall) execute(job Work, leases ...*Lease) (err error) {
-	limited, cancel := context.WithCancelCause(j.ctx)
+	limited, cancel := context.WithCancelCause(j.running)
 	defer cancel(nil)
 	maxTime := leases[0].claimant.maxTime
 	timedOut := fmt.Errorf("%w: WithMaxTime limits a run to %v", ErrTimedOut, maxTime)
 	if maxTime > 0 {
 		// With a deadline, a socket could fail the job before the context has its cause.
-		timer := time.AfterFunc(maxTime, func() { cancel(timedOut) })
+		timer := time.AfterFunc(maxTime, func() {
+			cancel(timedOut)
+			j.onTimeLimit()
+		})
 		defer timer.Stop()
 	}
 	working, ended := supervise(limited, leases...)
@@ -53,11 +71,13 @@ func (j *jobCall) execute(job Work, leases ...*Lease) (err error) {
 		cause := j.interruption(working, leases)
 		if context.Cause(working) == timedOut {
 			j.outcome = outcomeTimedOut
+			j.reason = timeLimitReason(maxTime)
 			if !errors.Is(err, timedOut) {
 				err = errors.Join(timedOut, err)
 			}
 		} else if cause != nil {
 			j.outcome = outcomeTerminated
+			j.reason = terminationReason(cause, leases...)
 		} else {
 			return
 		}
@@ -65,12 +85,28 @@ func (j *jobCall) execute(job Work, leases ...*Lease) (err error) {
 			err = errors.Join(err, cause)
 		}
 	}()
-	j.outcome = outcomeFailed // A panic is a failure.
-	if err = job(working, leases[0]); err == nil {
-		j.outcome = outcomeSucceeded
-	} else if working.Err() != nil {
-		j.outcome = outcomeTerminated
+	return j.invoke(working, job, leases[0])
+}
+
+// invoke calls the job, and records the job's own result.
+func (j *jobCall) invoke(working context.Context, job Work, lease *Lease) error {
+	start := clock.Now()
+	defer func() {
+		j.ran = clock.Now() - start
+		if value := recover(); value != nil {
+			j.reason = "panic(" + typeName(value) + ")" + lease.claimant.messageOf(value)
+			panic(value) // The job's frames are still on the stack, so the trace shows them.
+		}
+	}()
+	// This result stays if the job neither returns nor panics.
+	j.jobEnd = jobEnd{outcome: outcomeFailed, reason: "runtime.Goexit"}
+	err := job(working, lease)
+	if err == nil {
+		j.jobEnd = jobEnd{outcome: outcomeSucceeded}
+		return nil
 	}
+	j.wasCancelled = working.Err() != nil
+	j.reason = typeName(err) + lease.claimant.messageOf(err)
 	return err
 }
 
@@ -84,6 +120,8 @@ func (j *jobCall) interruption(working context.Context, leases []*Lease) error {
 	switch cause := context.Cause(working); {
 	case errors.Is(cause, errStopMargin):
 		return cause
+	case j.running != j.ctx && j.running.Err() == nil: // The job has finished in time.
+		return nil
 	case j.caller.Err() != nil: // The job can see this before it reaches working.
 		return fmt.Errorf("tenure: the job has returned after its cancellation, "+
 			"so the run is not a success: %w", contextError(j.caller))
@@ -96,5 +134,5 @@ func (j *jobCall) interruption(working context.Context, leases []*Lease) error {
 
 // counts reports whether the run must be recorded as done.
 func (j *jobCall) counts(o options) bool {
-	return j.outcome == outcomeSucceeded || j.outcome == outcomeFailed && o.countFailures
+	return j.outcome == outcomeSucceeded || j.outcome == outcomeFailed && o.countFailures && !j.wasCancelled
 }

@@ -18,8 +18,9 @@ func init() {
 		}
 		return endpoints[0].Host + endpoints[0].Path, true
 	}
+	kit.Namespace = func(given string) (string, error) { return Config{Namespace: given}.namespace() }
 	kit.Open = func(endpoint, namespace string) (any, string, error) {
-		namespace, err := Config{Namespace: namespace}.namespace()
+		namespace, err := kit.Namespace(namespace)
 		if err != nil {
 			return nil, "", err
 		}

@@ -105,7 +105,7 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 			e.client.shutdownBudget.spend(func() { _ = lease.Unlock(context.Background()) })
 		}
 	}()
-	isAdmitted := e.client.beginWork()
+	isAdmitted := e.client.beginWork(e.client.working)
 	defer func() {
 		e.lease.Store(nil)
 		e.lead.Store(&leadState{isRunning: true})

@@ -18,13 +18,15 @@ const (
 	namespaceMax = 64  // bytes
 	holderMax    = 256 // bytes
 	nameMax      = 256 // bytes
+	messageMax   = 200 // bytes of an error's message in a report
 
 	// The first cluster version with each feature.
 	cooldownsVersion = 3
 	reportsVersion   = 6
 	schedulesVersion = 10 // also standbys, and the outcomes for timeouts
 	directVersion    = 11
-	newestVersion    = directVersion
+	plansVersion     = 12 // also the reasons in reports
+	newestVersion    = plansVersion
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
@@ -115,6 +117,10 @@ const (
 	scheduleReadMax = 30 * time.Second
 	// The pause of Schedule after that request has failed.
 	schedulePause = time.Second
+	// How long a run that holds its leases asks whether it may start.
+	verdictWaitMax = 10 * time.Second
+	// A job that returns this long after its time limit has ignored its cancellation.
+	overrunMax = time.Second
 	// How far OnceEach reads the wall clock ahead.
 	lookAheadMax = 2 * time.Second
 	// A success of Once leaves a cooldown of at least this, or a tenth of the period if that is less.

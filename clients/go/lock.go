@@ -39,9 +39,9 @@ func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option)
 	}
 	// While Close waits for a cancelled work, the cleanup of that work may still need a lock.
 	allowed := c.open
-	if c.beginWork() {
+	if working := c.workingFor(ctx); c.beginWork(working) {
 		defer c.works.Done()
-		allowed = c.working
+		allowed = working
 	}
 	waiting, stop := endingWith(ctx, allowed, ErrClosed)
 	defer stop()

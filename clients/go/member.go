@@ -105,7 +105,7 @@ func (m *member) open(ctx context.Context, r httpRequest, used *identity) (io.Re
 	if response.StatusCode == http.StatusOK {
 		return heardBody{response.Body, &m.liveness}, nil
 	}
-	if response.StatusCode == http.StatusNoContent && r.path == pathReport {
+	if response.StatusCode == http.StatusNoContent && hasEmptyReply(r.path) {
 		m.hear()
 		response.Body.Close()
 		return io.NopCloser(strings.NewReader("{}")), nil

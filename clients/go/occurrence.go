@@ -41,6 +41,7 @@ func (c *Client) OnceEach(ctx context.Context, name string, unit Unit, job Job, 
 	length, _ := unit.length() // The unit has a key, so it is valid.
 	defaults := []Option{WithTimeout(length), WithRemember(max(10*length, time.Hour))}
 	opts = append(defaults, opts...)
+	opts = append(opts, func(o *options) { o.isOnceEach = true })
 	if err := c.checkSchedule(name, unit, now, opts); err != nil {
 		return Occurrence{Key: key}, err
 	}
@@ -80,6 +81,7 @@ func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ..
 		return result, err
 	}
 	defer end()
+	defer c.allowFinish(call, o.finishWithin)()
 	ctx = call.ctx
 	w, err := c.requireVersion(ctx, o, cooldownsVersion)
 	if err != nil {
@@ -142,6 +144,8 @@ func (r *jobRun) prepare(ctx context.Context) (done *End, err error) {
 		r.marker, err = r.client.lock(ctx, r.markerName(), forMarker)
 		if problem := problemOf(err); problem.isDone() {
 			return problem.End, nil
+		} else if r.scheduler != nil && problem.is("still_held", "held") {
+			return nil, errSkipped
 		} else if err != nil {
 			return nil, err
 		}
@@ -175,15 +179,18 @@ func (r *jobRun) lockName(ctx context.Context) (err error) {
 	} else if err != nil {
 		if problemOf(err).is("still_held") && r.canReportTimeouts {
 			r.startedAt = time.Now()
-			r.report(ctx, r.marker, outcomeWaitTimedOut, 0)
+			r.report(ctx, r.marker, jobEnd{outcome: outcomeWaitTimedOut})
 		}
 		return err
 	}
 	if err := r.client.checkCooldownLimit(ctx, r.lease, "WithRemember", r.cooldown); err != nil {
 		return err
 	}
+	if err := r.askToStart(ctx); err != nil {
+		return err
+	}
 	r.startedAt = time.Now()
-	r.report(ctx, r.lease, "", 0)
+	r.report(ctx, r.lease, jobEnd{})
 	if ctx.Err() != nil {
 		return &Error{Kind: ErrUnavailable, cause: contextError(ctx)}
 	}
@@ -208,7 +215,12 @@ func (r *jobRun) spendMarker(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	r.finish(outcomeTerminated, 0)
+	end := jobEnd{outcome: outcomeTerminated, reason: "at-most-once mark not confirmed"}
+	if ctx.Err() != nil {
+		end.reason = terminationReason(context.Cause(ctx), r.lease)
+	}
+	r.report(context.Background(), r.lease, end)
+	_ = r.lease.Unlock(context.Background()) // A failed release continues in the background.
 	return fmt.Errorf("tenure: the job has not started, but occurrence %q may count as done. To repeat it, run "+
 		"`tenure revoke %s --now`, and call OnceFor with this key: %w", r.key, r.markerName(), err)
 }

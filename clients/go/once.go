@@ -77,6 +77,7 @@ func (c *Client) requireVersion(ctx context.Context, o options, version int) (w 
 		message := fmt.Sprintf("this job needs cluster version %d: upgrade all servers, then run `tenure members upgrade`", version)
 		return w, &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
 	}
+	c.cluster.noteVersion(w)
 	return w, err
 }
 

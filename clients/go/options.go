@@ -11,6 +11,7 @@ import (
 type Option func(*options)
 
 type options struct {
+	scheduleOptions
 	holder        *string // nil for the cluster's default holder
 	ttl           time.Duration
 	value         *string
@@ -26,6 +27,8 @@ type options struct {
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
 	isService     bool          // the call is Lead or Schedule
 	isStandby     bool          // the call is a campaign
+	isOnceEach    bool          // the call is OnceEach
+	scheduler     *scheduler    // set if the call is Schedule
 	cron, zone    string        // for the reports of Schedule
 }
 
@@ -72,10 +75,6 @@ func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 // with [ErrTimedOut], and the next caller repeats it. Other calls reject a limit.
 func WithMaxTime(d time.Duration) Option { return func(o *options) { o.maxTime = d } }
 
-// WithCatchUp makes [Client.Schedule] run the latest missed occurrence only if it is at most this
-// old. The default is one hour.
-func WithCatchUp(d time.Duration) Option { return func(o *options) { o.catchUp = &d } }
-
 // WithRestartAfter keeps [Election.Lead] running if its work returns an error. Lead then releases
 // the lease, pauses this long, and campaigns again. Only [NewElection] accepts this option.
 func WithRestartAfter(d time.Duration) Option { return func(o *options) { o.restartAfter = &d } }
@@ -119,6 +118,10 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 	}
 	if o.maxTime != 0 && o.maxTime < time.Millisecond {
 		return o, invalid("bad_request", "WithMaxTime(%v) is below the minimum of 1ms: give a unit, as in 10*time.Minute", o.maxTime)
+	}
+	if o.scheduler == nil && o.scheduleOptions != (scheduleOptions{}) {
+		return o, invalid("bad_request", "only Schedule accepts WithAttempts, WithRetryAfter, WithFinishWithin "+
+			"and WithReportMessages: remove the option")
 	}
 	if o.restartAfter != nil && !o.isStandby {
 		return o, invalid("bad_request", "only Lead restarts its work: remove WithRestartAfter")

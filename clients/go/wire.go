@@ -16,11 +16,17 @@ const (
 	pathTransfer = "/v1/transfer"
 	pathRevoke   = "/v1/revoke"
 	pathReport   = "/v1/report"
+
+	pathReportAttempt = "/v1/jobs/report"
+	pathRegisterJob   = "/v1/jobs/register"
 )
+
+func isReport(path string) bool      { return path == pathReport || path == pathReportAttempt }
+func hasEmptyReply(path string) bool { return isReport(path) || path == pathRegisterJob }
 
 // command is the body of a call that changes state.
 type command struct {
-	Namespace string   `json:"namespace"`
+	Namespace string   `json:"namespace,omitempty"`
 	Name      string   `json:"name,omitempty"`
 	Names     []string `json:"names,omitempty"`
 	Holder    string   `json:"holder,omitempty"`
@@ -39,13 +45,21 @@ type command struct {
 	Standby   bool     `json:"standby,omitempty"`
 	Direct    bool     `json:"direct,omitempty"`
 
-	// The fields of a report.
+	// The fields of a report or a registration.
 	Occurrence string `json:"occurrence,omitempty"`
 	StartedAt  int64  `json:"started_at_ms,omitempty"`
 	Ran        *int64 `json:"ran_ms,omitempty"`
 	Outcome    string `json:"outcome,omitempty"`
 	Cron       string `json:"cron,omitempty"`
 	Zone       string `json:"zone,omitempty"`
+	Date       int64  `json:"now_ms,omitempty"`
+
+	// The fields of pathReportAttempt.
+	Report   *command `json:"report,omitempty"`
+	Reason   string   `json:"reason,omitempty"`
+	MaxTime  int64    `json:"max_time_ms,omitempty"`
+	Attempts *int     `json:"attempts,omitempty"`
+	OnceEach bool     `json:"once_each,omitempty"`
 }
 
 // reply is the successful response to a command.
@@ -63,8 +77,8 @@ type reply struct {
 // fits reports whether r is about the leases or the token that c names.
 func (r reply) fits(c *command) bool {
 	switch {
-	case c.Occurrence != "":
-		return true // The response to a report names nothing.
+	case c.Occurrence != "" || c.Report != nil || c.Cron != "":
+		return true // The response to a report or a registration names nothing.
 	case c.Token != 0:
 		return r.Token == c.Token && (c.TTL == 0 || r.TTL > 0)
 	case c.Names != nil:

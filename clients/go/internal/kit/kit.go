@@ -5,6 +5,8 @@ package kit
 var (
 	// PlainEndpoint returns HOST:PORT and the path prefix, if text is one endpoint without TLS.
 	PlainEndpoint func(text string) (endpoint string, ok bool)
+	// Namespace returns the given namespace, or else that of TENURE_NAMESPACE, or else the default.
+	Namespace func(given string) (string, error)
 	// Open returns a *tenure.Client for such an endpoint, and the client's namespace. An empty
 	// namespace means that of TENURE_NAMESPACE. Open ignores all other variables.
 	Open func(endpoint, namespace string) (client any, resolved string, err error)

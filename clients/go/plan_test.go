@@ -1,0 +1,215 @@
+package tenure_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tenure"
+	"tenure/tenuretest"
+)
+
+// firing has a job "a" that runs only when the test fires it.
+type firing struct {
+	fixture
+	server *tenuretest.Server
+	log    *warningLog
+}
+
+func setUpFiring(t *testing.T, warning string) firing {
+	t.Parallel()
+	server := tenuretest.Start(t)
+	log := &warningLog{text: warning}
+	config := tenure.Config{
+		Endpoints: []string{server.Endpoint}, RequestTimeout: patience, Logger: slog.New(slog.NewTextHandler(log, nil)),
+	}
+	return firing{fixture{connect(t, config), t, config}, server, log}
+}
+
+func (f firing) schedule(ctx context.Context, work tenure.Work, opts ...tenure.Option) error {
+	inHalfADay := fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24)
+	job := func(ctx context.Context, lease *tenure.Lease, _ string, _ time.Time) error { return work(ctx, lease) }
+	return f.Schedule(ctx, "a", inHalfADay, "UTC", job, append(opts, longTTL)...)
+}
+
+// fire returns the attempt's state and reason.
+func (f firing) fire() string {
+	attempt := must(f.server.Fire(ctx, "a"))
+	return strings.TrimSpace(attempt.State + " " + attempt.Reason)
+}
+
+func TestReasonIsTheTypeInsideTheWrappers(t *testing.T) {
+	f := setUpFiring(t, "")
+	go f.schedule(ctx, func(context.Context, *tenure.Lease) error {
+		return fmt.Errorf("secret: %w", errors.Join(&net.OpError{Err: errBroken}, errBroken))
+	})
+	equal(t, f.fire(), "failed *net.OpError")
+}
+
+func TestOddMessagesAreReported(t *testing.T) {
+	f := setUpFiring(t, "")
+	results := make(chan error, 1)
+	go f.schedule(ctx, func(context.Context, *tenure.Lease) error { return <-results }, tenure.WithReportMessages())
+	results <- (*tenure.LostError)(nil) // Its methods panic.
+	equal(t, f.fire(), "failed *tenure.LostError: <nil>")
+	results <- errors.New("\xff" + strings.Repeat("é", 200))
+	equal(t, f.fire(), "failed *errors.errorString: \uFFFD"+strings.Repeat("é", 98))
+}
+
+func panickingWork(context.Context, *tenure.Lease) error { panic("secret") }
+
+func TestPanicIsReportedAndKeepsItsTrace(t *testing.T) {
+	f := setUpFiring(t, "")
+	trace := async(func() (trace string) {
+		defer func() { trace = fmt.Sprint(recover(), string(debug.Stack())) }()
+		return fmt.Sprint(f.schedule(ctx, panickingWork))
+	})
+	equal(t, f.fire(), "failed panic(string)")
+	equal(t, regexp.MustCompile(`(?s)^secret.*panickingWork`).MatchString(receive(t, trace)), true)
+}
+
+func TestGoexitIsReportedAndLogged(t *testing.T) {
+	f := setUpFiring(t, "a schedule has ended")
+	go f.schedule(ctx, func(context.Context, *tenure.Lease) error {
+		runtime.Goexit()
+		return nil
+	})
+	equal(t, f.fire(), "failed runtime.Goexit")
+	until(t, f.log.hasWarned.Load)
+}
+
+func TestErrorOfAnotherClosedClientIsLogged(t *testing.T) {
+	f := setUpFiring(t, "a scheduled run has failed")
+	go f.schedule(ctx, func(context.Context, *tenure.Lease) error { return tenure.ErrClosed })
+	f.fire()
+	until(t, f.log.hasWarned.Load)
+}
+
+// As a terminated attempt, it would escape the limit on attempts.
+func TestErrorAfterOwnUnlockIsAFailure(t *testing.T) {
+	f := setUp(t)
+	_, err := f.OnceFor(ctx, "a", "k", func(_ context.Context, lease *tenure.Lease, _ string) error {
+		defer lease.Unlock(ctx)
+		return errBroken
+	}, longTTL)
+	is(t, err, errBroken)
+	equal(t, f.reported("k"), "failed")
+}
+
+func TestHungJobIsLoggedAtItsLimit(t *testing.T) {
+	f := setUpFiring(t, "has reached its time limit")
+	hang := make(chan error)
+	go f.schedule(ctx, func(context.Context, *tenure.Lease) error { return <-hang }, tenure.WithMaxTime(time.Millisecond))
+	result := async(f.fire)
+	until(t, f.log.hasWarned.Load)
+	close(hang)
+	equal(t, receive(t, result), "timed_out time limit of 1ms")
+}
+
+func TestWaitForARunElsewhereIsNoFailure(t *testing.T) {
+	f := setUpFiring(t, "(still_held)") // A slow machine can cause other failures.
+	must(f.Lock(ctx, "a/for/k", longTTL))
+	var refusals atomic.Int64
+	proxy := proxyTo(f.server.Endpoint)
+	proxy.ModifyResponse = func(response *http.Response) error {
+		if response.StatusCode == http.StatusConflict {
+			refusals.Add(1)
+		}
+		return nil
+	}
+	routes := http.NewServeMux()
+	routes.Handle("/", proxy)
+	routes.HandleFunc("/v1/jobs/plan", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"due": {"key": "k"}, "remember_ms": 60000, "timeout_ms": 100}`)
+	})
+	f.config.Endpoints = []string{serve(t, "127.0.0.1:0", routes)}
+	f.Client = connect(t, f.config)
+	go f.schedule(ctx, noWork)
+	until(t, func() bool { return refusals.Load() > 2 })
+	equal(t, f.log.hasWarned.Load(), false)
+}
+
+func TestFinishingJobHasTheCallersValuesButNotItsEnd(t *testing.T) {
+	f := setUpFiring(t, "")
+	type key struct{}
+	calling, cancel := context.WithTimeout(context.WithValue(ctx, key{}, true), time.Hour)
+	defer cancel()
+	work := func(working context.Context, _ *tenure.Lease) error {
+		cancel()
+		if _, hasDeadline := working.Deadline(); hasDeadline || working.Value(key{}) == nil {
+			return errBroken
+		}
+		return failure(f.Get(working, "a"))
+	}
+	result := async(func() error { return f.schedule(calling, work, tenure.WithFinishWithin(time.Hour)) })
+	equal(t, f.fire(), "succeeded")
+	check(receive(t, result))
+}
+
+func TestCloseLetsTheNestedCallsOfAJobFinish(t *testing.T) {
+	f := setUpFiring(t, "")
+	closed := make(chan error, 1)
+	nested := func(working context.Context, _ *tenure.Lease) error {
+		go func() { closed <- f.Close() }()
+		// Close still ends an unrelated job at once.
+		if err := failure(f.OnceFor(ctx, "a", "k", noJob)); !errors.Is(err, tenure.ErrClosed) {
+			return errBroken
+		}
+		return failure(f.OnceFor(working, "c", "k", noJob, longTTL))
+	}
+	work := func(working context.Context, _ *tenure.Lease) error { return f.Do(working, "b", nested, longTTL) }
+	go f.schedule(ctx, work, tenure.WithFinishWithin(time.Hour))
+	equal(t, f.fire(), "succeeded")
+	check(receive(t, closed))
+}
+
+func TestJobThatDoesNotFinishGetsTheCallersCause(t *testing.T) {
+	f := setUpFiring(t, "")
+	calling, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	cause := make(chan error, 1)
+	go f.schedule(calling, func(working context.Context, _ *tenure.Lease) error {
+		cancel(errBroken)
+		<-working.Done()
+		cause <- context.Cause(working)
+		return nil
+	}, tenure.WithFinishWithin(time.Millisecond))
+	equal(t, f.fire(), "terminated shutdown")
+	is(t, receive(t, cause), errBroken)
+}
+
+func TestLossOfAnEnclosingLeaseLeavesNoTimeToFinish(t *testing.T) {
+	f := setUpFiring(t, "")
+	outer := must(f.Lock(ctx, "outer", longTTL))
+	go f.schedule(outer.Context(), func(working context.Context, lease *tenure.Lease) error {
+		check(f.server.Lose("outer"))
+		return untilCancelled(working, lease)
+	}, tenure.WithFinishWithin(time.Hour))
+	equal(t, must(f.server.Fire(ctx, "a")).State, "terminated")
+}
+
+func TestFireAwaitsTheReportOfALostAttempt(t *testing.T) {
+	f := setUpFiring(t, "")
+	go f.schedule(ctx, func(working context.Context, lease *tenure.Lease) error {
+		check(f.server.Lose("a"))
+		return untilCancelled(working, lease)
+	})
+	equal(t, f.fire(), "terminated revoked")
+}
+
+func TestFireWithoutASchedulerEndsAtItsDeadline(t *testing.T) {
+	f := setUpFiring(t, "")
+	waiting, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	is(t, failure(f.server.Fire(waiting, "a")), context.DeadlineExceeded)
+}

@@ -1,0 +1,62 @@
+package tenure
+
+// This file says why an attempt did not succeed, for its report.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// zeroUnits matches the end of a duration such as 2h0m0s.
+var zeroUnits = regexp.MustCompile(`([hm])(0m)?0s$`)
+
+func timeLimitReason(limit time.Duration) string {
+	return "time limit of " + zeroUnits.ReplaceAllString(limit.String(), "$1")
+}
+
+func terminationReason(cause error, leases ...*Lease) string {
+	var lost *LostError
+	if !errors.As(cause, &lost) || lost.Why == "closed" {
+		return "shutdown"
+	}
+	isRevoked := lost.Why == "revoked"
+	for _, lease := range leases {
+		// The stop margin cancels the job before a revoked lease ends.
+		isRevoked = isRevoked || context.Cause(lease.ending) == ErrRevoked
+	}
+	if isRevoked {
+		return "revoked"
+	}
+	return "lease lost"
+}
+
+// typeName returns the type of an error or of a panic's value. It looks through the wrappers of the
+// packages fmt and errors, whose types say nothing about the failure.
+func typeName(value any) string {
+	name := fmt.Sprintf("%T", value)
+	switch name {
+	case "*fmt.wrapError", "*fmt.wrapErrors", "*errors.joinError":
+		if one, ok := value.(interface{ Unwrap() error }); ok && one.Unwrap() != nil {
+			return typeName(one.Unwrap())
+		}
+		if many, ok := value.(interface{ Unwrap() []error }); ok && len(many.Unwrap()) > 0 {
+			return typeName(many.Unwrap()[0])
+		}
+	}
+	return name
+}
+
+// messageOf returns the text that follows the type in a reason.
+func (o scheduleOptions) messageOf(value any) string {
+	if !o.reportsMessages {
+		return ""
+	}
+	// Sprint survives an Error method that panics, as that of a nil pointer can.
+	message := strings.ToValidUTF8(fmt.Sprint(value), "\uFFFD")
+	// The cut can split a character.
+	return ": " + strings.ToValidUTF8(message[:min(len(message), messageMax)], "")
+}
