@@ -8,9 +8,12 @@ const REQUESTS = [
   "Claim",
   "ClaimAll",
   "Extend",
+  "RegisterJob",
   "Release",
   "Report",
+  "ReportAttempt",
   "Revoke",
+  "RunJob",
   "Transfer",
 ];
 const RESPONSES = [
@@ -20,12 +23,16 @@ const RESPONSES = [
   "Event",
   "Grant",
   "Grants",
+  "JobRecordPage",
   "Lease",
   "LeaseQueue",
   "Page",
+  "Plan",
   "Released",
+  "RequestedRun",
   "RevokeResponse",
   "SchedulePlan",
+  "StartVerdict",
   "Welcome",
 ];
 // These are decimal strings in JSON. src/wire.ts converts them.

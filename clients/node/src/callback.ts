@@ -19,8 +19,8 @@ export async function runUnder<T>(
   work: Work<T>,
 ): Promise<T> {
   // A cancelled work may need a lock to clean up, and `close` waits for that work.
-  const isCleanup = session.isClosing && isSupervised(session);
-  const closing = isCleanup ? session.open.signal : session.closing.signal;
+  const isCleanup = session.closingSignal().aborted && isSupervised(session);
+  const closing = isCleanup ? session.open.signal : session.closingSignal();
   closing.throwIfAborted();
   const keeper = await take();
   let result: T;

@@ -43,9 +43,10 @@ export class Cancellation extends Scope {
   #warnIfLeft(): void {
     const { loss, grant, releasesOnLoss } = this.keeper;
     if (loss?.why !== "closed" || releasesOnLoss) return;
+    const waitMs = CLOSE_WAIT + (this.keeper.claimant.terms.finishWithinMs ?? 0);
     warn(
       "TENURE_WORK_RUNNING",
-      `the work of "${grant.name}" still runs ${CLOSE_WAIT} ms after close(), so its lease is left ` +
+      `the work of "${grant.name}" still runs ${waitMs} ms after close(), so its lease is left ` +
         "to expire: to wait longer, stop the work, and await its call before close()",
     );
   }

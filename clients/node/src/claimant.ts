@@ -129,8 +129,17 @@ export class Claimant {
     await this.#end({ path: "/v1/transfer", body: { ...this.#grantFields(grant), to } }, {});
   }
 
-  async report(grant: GrantId, run: RunFields, signal: AbortSignal): Promise<void> {
-    const command: Command = { path: "/v1/report", body: { ...this.#grantFields(grant), ...run } };
+  /** An older cluster gets no `details`. */
+  async report(
+    grant: GrantId,
+    run: RunFields,
+    details: Omit<Schemas["ReportAttempt"], "report">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const report = { ...this.#grantFields(grant), ...run };
+    const command: Command = this.session.cluster.hasJobRecords
+      ? { path: "/v1/jobs/report", body: { report, ...details } }
+      : { path: "/v1/report", body: report };
     await this.#send(command, { deadline: this.session.deadline() }, signal);
   }
 

@@ -1,4 +1,3 @@
-import { Call } from "./call.js";
 import { runUnder } from "./callback.js";
 import { type ConnectOptions, configure } from "./config.js";
 import { Election } from "./election.js";
@@ -109,6 +108,8 @@ export class Client implements AsyncDisposable {
    * `options.signal` and `close()` shut it down: it aborts `lease.signal`, waits for the job,
    * releases, and resolves. After a failed run or an outage, it warns and continues. It rejects only
    * with errors that waiting cannot cure, such as a wrong expression.
+   *
+   * The cluster offers an interrupted occurrence again, and with `attempts` also a failed one.
    */
   schedule(name: string, options: ScheduleOptions, job: ScheduledJob): Promise<void> {
     return this.session.call(() =>
@@ -224,12 +225,11 @@ export class Client implements AsyncDisposable {
       checkKeys(options, ["now", "why", "heir", "signal"]);
       if (typeof token !== "bigint")
         throw usageError(`token must be a bigint, not ${typeof token}: use the token from get`);
-      const { cluster, namespace } = this.session;
+      const { namespace } = this.session;
       const { now, why, heir } = options;
       const body = { namespace, name: parseName("name", name), token, now, why, heir };
       const command: Command = { path: "/v1/revoke", body };
-      const call = new Call(cluster, { command, deadline: this.session.deadline() });
-      const { response } = await call.run<Schemas["RevokeResponse"]>(signal);
+      const response = await this.session.send<Schemas["RevokeResponse"]>(command, signal);
       return { token, remaining_ms: response.remaining_ms };
     }, options);
   }
@@ -250,6 +250,8 @@ export class Client implements AsyncDisposable {
    * `close` itself cancels jobs and the callbacks of `withLock` and `lead`, and waits 3 s for them.
    * If one still runs then, its lease is left to expire. Calls that `close` has ended reject only
    * after it has returned, so an unhandled rejection cannot prevent a release.
+   *
+   * A running job with `finishWithinMs` is cancelled, and waited for, that much later.
    */
   close(): Promise<void> {
     return this.session.close();

@@ -10,6 +10,7 @@ import {
   FIRST_VERSION_INTERVAL,
   NEWEST_VERSION,
   OUTAGE_WARNING_INTERVAL,
+  RECORDS_VERSION,
   VERSION_INTERVAL,
 } from "./limits.js";
 import type { ClusterIdentity, HelloRequest, Member, Remote } from "./member.js";
@@ -75,6 +76,15 @@ export class Cluster {
 
   get version(): number {
     return this.#version ?? 0;
+  }
+
+  get hasJobRecords(): boolean {
+    return this.version >= RECORDS_VERSION;
+  }
+
+  /** Takes the version from a welcome of the client's own cluster. */
+  noteVersion(version: number | undefined): void {
+    if (version !== undefined) this.#version = Math.max(this.version, version);
   }
 
   /** Whether every endpoint rejects the credential, or belongs to another cluster. */
@@ -202,7 +212,7 @@ export class Cluster {
       this.roster.isConnected = false;
     }
     if (cluster === this.#id) {
-      if (cluster_version !== undefined) this.#version = Math.max(this.version, cluster_version);
+      this.noteVersion(cluster_version);
       this.#isUnit = Boolean(holder);
       for (const [other, why] of this.#rejections)
         if (why instanceof ForeignEndpoint) this.#rejections.delete(other);

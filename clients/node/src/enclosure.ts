@@ -14,10 +14,23 @@ export function enclose<T>(keeper: Keeper, work: Work<T>, lease: Lease): T | Pro
   return enclosing.run([...outer, keeper], work, lease);
 }
 
+/** The leases of this client's works that enclose the current task, and still run. */
+function supervisors(session: Session): Keeper[] {
+  const keepers = enclosing.getStore() ?? [];
+  return keepers.filter((outer) => outer.claimant.session === session && !outer.releasesOnLoss);
+}
+
 /** Whether the current task belongs to a work of this client, for which `close` waits. */
 export function isSupervised(session: Session): boolean {
-  const keepers = enclosing.getStore() ?? [];
-  return keepers.some((outer) => outer.claimant.session === session && !outer.releasesOnLoss);
+  return supervisors(session).length > 0;
+}
+
+/** The `finishWithinMs` of the job that encloses the current task, or 0. */
+export function finishTime(session: Session): number {
+  return Math.max(
+    0,
+    ...supervisors(session).map(({ claimant }) => claimant.terms.finishWithinMs ?? 0),
+  );
 }
 
 /** Throws if the enclosing callbacks hold every lease that the call can get. */

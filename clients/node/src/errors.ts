@@ -165,10 +165,21 @@ export function isTransient(error: unknown): boolean {
   return error instanceof UnavailableError || error instanceof UnknownOutcomeError;
 }
 
+/** Reads from a value that the program has thrown, whose getters and `toString` can throw too. */
+export function orElse<T>(fallback: T, read: () => T): T {
+  try {
+    return read();
+  } catch {
+    return fallback;
+  }
+}
+
 export function messageOf(error: unknown): string {
-  // A host with several addresses fails with an AggregateError that has no message.
-  if (error instanceof AggregateError) return error.errors.map(messageOf).join(", ");
-  return isError(error) ? error.message : String(error);
+  return orElse("(an unprintable value)", () => {
+    // A host with several addresses fails with an AggregateError that has no message.
+    if (error instanceof AggregateError) return error.errors.map(messageOf).join(", ");
+    return String(isError(error) ? error.message : error);
+  });
 }
 
 /**
@@ -177,8 +188,10 @@ export function messageOf(error: unknown): string {
  */
 export function traceOf(error: unknown): string {
   if (!isError(error)) return messageOf(error);
-  const cause = error instanceof AggregateError ? error : error.cause;
-  return (error.stack || error.message) + (cause ? `\ncaused by: ${messageOf(cause)}` : "");
+  return orElse(messageOf(error), () => {
+    const cause = error instanceof AggregateError ? error : error.cause;
+    return (error.stack || error.message) + (cause ? `\ncaused by: ${messageOf(cause)}` : "");
+  });
 }
 
 /** Unlike `instanceof`, also accepts the errors of Node.js itself inside the sandbox of Jest. */

@@ -1,7 +1,6 @@
 // What all kinds of job share: how they are cancelled, and which runs count.
 
 import { Cancellation } from "./cancellation.js";
-import { now, sleepUntil } from "./clock.js";
 import { enclose } from "./enclosure.js";
 import { LeaseLostError, TimedOutError, isError } from "./errors.js";
 import { HeldLease } from "./held.js";
@@ -9,13 +8,18 @@ import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
 import { isAbort, unwrapLoss } from "./lock.js";
 import type { Terms } from "./options.js";
+import { TimeLimit } from "./overtime.js";
+import { cancellationReason } from "./reason.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 
-/** `terminated` means that the job was cancelled, even if it has then returned without an error. */
+/**
+ * `terminated` means that the job was cancelled, even if it has then returned without an error, or
+ * that it was aborted by a signal of its own. `reason` is set if the client has cancelled it.
+ */
 export type JobEnd<T> =
   | { outcome: "succeeded"; result: T }
-  | { outcome: "failed" | "terminated" | "timed_out"; error: unknown };
+  | { outcome: "failed" | "terminated" | "timed_out"; error: unknown; reason?: string };
 
 /** Runs the whole call of a job, with terms whose signal also aborts when `close` begins. */
 export async function superviseJob<T>(
@@ -23,7 +27,7 @@ export async function superviseJob<T>(
   terms: Terms,
   call: (terms: Terms) => Promise<T>,
 ): Promise<T> {
-  using scope = new Scope(terms.signal, session.closing.signal);
+  using scope = new Scope(terms.signal, session.closingSignal());
   try {
     return await session.supervise(call({ ...terms, signal: scope.signal }));
   } catch (error) {
@@ -33,17 +37,21 @@ export async function superviseJob<T>(
 }
 
 /** Returns the signal that cancels a job. `terms` are those from `superviseJob`. */
-export function jobSignal(keeper: Keeper, { signal }: Terms, marker?: Keeper): AbortSignal {
+export function jobSignal(
+  keeper: Keeper,
+  { signal, finishWithinMs }: Terms,
+  marker?: Keeper,
+): AbortSignal {
   const { name, token } = keeper.grant;
   const cancellation = new Cancellation(keeper, [], marker);
-  const closing = new Scope(keeper.claimant.session.closing.signal, cancellation.signal);
+  const { session } = keeper.claimant;
+  const closing = new Scope(session.closingSignal(finishWithinMs), cancellation.signal);
   const cancel = (): void => {
     const reason: unknown = signal?.reason;
     // Programs limit the wait with `AbortSignal.timeout`, and their jobs may take longer.
     const isTimeout = isError(reason) && reason.name === "TimeoutError";
-    if (keeper.claimant.session.isClosing)
-      cancellation.abort(new LeaseLostError(name, token, "closed"));
-    else if (signal?.aborted && !isTimeout) cancellation.abort(reason);
+    if (closing.signal.aborted || (signal?.aborted && !isTimeout))
+      cancellation.abort(session.isClosing ? new LeaseLostError(name, token, "closed") : reason);
   };
   cancel();
   signal?.addEventListener("abort", cancel);
@@ -52,27 +60,17 @@ export function jobSignal(keeper: Keeper, { signal }: Terms, marker?: Keeper): A
   return cancellation.signal;
 }
 
-/** Returns a signal that also aborts after `ms`. */
-function withMaxTime(signal: AbortSignal, ms: number): AbortSignal {
-  const end = now() + ms;
-  const scope = new Scope(signal);
-  const check = (): void => {
-    if (!signal.aborted && now() >= end)
-      scope.abort(new TimedOutError(`the job has timed out: maxTimeMs limits a run to ${ms} ms`));
-  };
-  scope.checkOnRead(check);
-  void sleepUntil(end, signal).then(check);
-  return scope.signal;
-}
-
 /** Runs a job with its `jobSignal`. The caller must then give up the leases. */
 export async function execute<T>(
   keeper: Keeper,
   terms: Terms,
   cancellation: AbortSignal,
   job: Work<T>,
+  key?: string,
 ): Promise<JobEnd<T>> {
-  const signal = terms.maxTimeMs ? withMaxTime(cancellation, terms.maxTimeMs) : cancellation;
+  const run = `the run of "${keeper.grant.name}" for ${key}`;
+  using limit = terms.maxTimeMs ? new TimeLimit(terms.maxTimeMs, run, cancellation) : undefined;
+  const signal = limit?.scope.signal ?? cancellation;
   const ending = new Scope(keeper.ending.signal, signal);
   ending.checkOnRead(() => signal.aborted);
   // Unlike `aborted`, `reason` does not read the clock: a margin that the job has not seen does not
@@ -88,10 +86,14 @@ export async function execute<T>(
     const reason: unknown = signal.reason;
     if (reason instanceof TimedOutError && reason !== cancellation.reason) {
       if (error !== reason && !isAbort(error)) reason.cause = error;
-      return { outcome: "timed_out", error: reason };
+      return { outcome: "timed_out", error: reason, reason: limit?.reason };
+    }
+    if (wasCancelled()) {
+      const why = cancellationReason(keeper, signal.reason);
+      return { outcome: "terminated", error: unwrapLoss(error), reason: why };
     }
     const wasAborted = isAbort(error) || terms.signal?.aborted;
-    const outcome = wasCancelled() || wasAborted ? "terminated" : "failed";
+    const outcome = wasAborted ? "terminated" : "failed";
     return { outcome, error: unwrapLoss(error) };
   } finally {
     keeper.releasesOnLoss = true;

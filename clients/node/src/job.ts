@@ -19,28 +19,34 @@ import type { Job } from "./lease.js";
 import { lock } from "./lock.js";
 import { checkCooldownLimit } from "./once.js";
 import { type Terms, canWait } from "./options.js";
+import { cancellationReason, failureReason } from "./reason.js";
+import { type Subject, report } from "./report.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 import type { Schemas } from "./wire.js";
 
 /** A checked occurrence. */
-interface Plan {
-  name: string;
-  key: string;
+export interface Plan extends Subject {
   markerName: string;
   rememberMs: number;
   atMostOnce?: boolean;
   countFailures?: boolean;
-  /** Whether the server may know reports. */
-  canReport: boolean;
-  /** Whether the cluster knows their outcomes. */
+  /** Whether the cluster knows the outcomes for timeouts. */
   canReportTimeouts: boolean;
-  /** For the reports of `schedule`. */
-  cron?: string;
-  zone?: string;
+  reportMessages?: boolean;
+  /** Set only by `schedule`. */
+  mayStart?: (signal: AbortSignal) => Promise<boolean>;
 }
 
-type Outcome = JobEnd<unknown>["outcome"];
+/** The fields of the report of an attempt's end. */
+interface Ending {
+  outcome: JobEnd<unknown>["outcome"];
+  reason?: string;
+  ran_ms: number;
+}
+
+/** Tells `schedule` that the occurrence runs elsewhere, or may not start now. It is no failure. */
+export class Skip extends Error {}
 
 /** Waits until the job may start. If the occurrence is done, returns the end of its marker. */
 export async function prepare(
@@ -55,12 +61,15 @@ export async function prepare(
       marker = await lock(session, plan.markerName, { ...terms, value: undefined });
     } catch (error) {
       if (isDone(problemOf(error))) return problemOf(error)!.end!;
+      if (plan.mayStart && hasCode(problemOf(error), "held", "still_held")) throw new Skip();
       throw error;
     }
     try {
       using scope = new Scope(terms.signal, marker.scope.signal);
       keeper = await lockName(session, { ...terms, signal: scope.signal }, plan);
       await checkCooldownLimit(keeper, "rememberMs", plan.rememberMs);
+      using held = new Scope(scope.signal, keeper.scope.signal);
+      if (plan.mayStart && !(await plan.mayStart(held.signal))) throw new Skip();
       const run = new JobRun(terms, plan, marker, keeper);
       await run.reportStart();
       return run;
@@ -115,35 +124,55 @@ export class JobRun {
     }
   }
 
-  /** Runs the job. Then releases the marker, reports the outcome, and releases NAME. */
+  /** Runs the job. Then reports the outcome, and releases both leases. */
   async run<T>(job: Job<T>): Promise<T> {
-    const { terms, plan, marker, keeper } = this;
+    const { plan, marker, keeper } = this;
+    using caller = new Scope().follow(this.terms.signal, this.terms.finishWithinMs ?? 0);
+    const terms = { ...this.terms, signal: caller.signal };
     const signal = jobSignal(keeper, terms, plan.atMostOnce ? undefined : marker);
-    if (plan.atMostOnce) await this.#spendMarker(signal);
+    if (plan.atMostOnce) await this.#spendMarker(caller.signal, signal);
     const start = now();
-    const end = await execute(keeper, terms, signal, (lease) => job(lease, plan.key));
-    const record = this.#end(end.outcome, now() - start);
-    if (end.outcome === "succeeded") return record.then(() => end.result);
+    const end = await execute(keeper, terms, signal, (lease) => job(lease, plan.key), plan.key);
+    const ending = { ...this.#describe(end), ran_ms: Math.floor(now() - start) };
+    const counts = end.outcome === "succeeded" || (end.outcome === "failed" && plan.countFailures);
+    const record = counts ? this.#endAsDone(ending, caller.signal) : this.#endAsOpen(ending);
+    if (end.outcome === "succeeded") return await record.then(() => end.result);
     // The job's error takes precedence.
     await record.catch((error: unknown) => warn("TENURE_RUN_NOT_RECORDED", messageOf(error)));
     throw end.error;
   }
 
-  #done(caller: AbortSignal | undefined): Handover {
+  #describe(end: JobEnd<unknown>): Omit<Ending, "ran_ms"> {
+    const { outcome } = end;
+    if (outcome === "succeeded") return { outcome };
+    if (end.reason) return { outcome, reason: end.reason };
+    const reason = failureReason(end.error, this.plan.reportMessages);
+    const isPaced = this.plan.mayStart && this.keeper.claimant.session.cluster.hasJobRecords;
+    if (outcome !== "terminated" || !isPaced) return { outcome, reason };
+    if (this.terms.signal?.aborted) return { outcome, reason: "shutdown" };
+    // The cluster repeats a terminated run, whatever `attempts` says. So an AbortError from the job's
+    // own signal, as for the timeout of a request, must be a failure.
+    return { outcome: "failed", reason };
+  }
+
+  #done(caller: AbortSignal): Handover {
     return { cooldown: () => this.plan.rememberMs, isRecord: true, caller };
   }
 
   /** Records the occurrence as done. If it rejects, the job must not start, and no lease is held. */
-  async #spendMarker(signal: AbortSignal): Promise<void> {
-    const { terms, plan, marker, keeper } = this;
-    using scope = new Scope(terms.signal, signal);
+  async #spendMarker(caller: AbortSignal, signal: AbortSignal): Promise<void> {
+    const { plan, marker, keeper } = this;
+    using scope = new Scope(caller, signal);
     try {
       await marker.giveUp(this.#done(scope.signal));
       await this.#verifyCooldown(scope.signal);
       signal.throwIfAborted();
     } catch (error) {
       keeper.releasesOnLoss = true;
-      await this.#finish("terminated", 0);
+      const reason = signal.aborted
+        ? cancellationReason(keeper, signal.reason)
+        : failureReason(error);
+      await this.#finish({ outcome: "terminated", reason, ran_ms: 0 });
       throw withContext(
         error,
         `the job has not started, but occurrence "${plan.key}" may count as done. To repeat it, ` +
@@ -166,51 +195,44 @@ export class JobRun {
     );
   }
 
-  /** Rejects if the run counts, but the cluster has not confirmed its cooldown. */
-  async #end(outcome: Outcome, ranMs: number): Promise<void> {
-    const { atMostOnce, countFailures, key } = this.plan;
-    const counts = outcome === "succeeded" || (outcome === "failed" && countFailures);
+  /** Rejects if the cluster has not confirmed the marker's cooldown. */
+  async #endAsDone(ending: Ending, caller: AbortSignal): Promise<void> {
+    const { atMostOnce, key } = this.plan;
     try {
-      if (!atMostOnce) await this.marker.giveUp(counts ? this.#done(this.terms.signal) : {});
+      if (!atMostOnce) await this.marker.giveUp(this.#done(caller));
     } catch (error) {
-      if (!counts) return; // A failed release continues in the background.
       throw withContext(
         error,
         `the job has run, but occurrence "${key}" may run again, because the cluster has not ` +
           "confirmed it as done",
       );
     } finally {
-      await this.#finish(outcome, ranMs);
+      await this.#finish(ending);
+    }
+  }
+
+  /** Leaves the occurrence to the next caller. A failed release continues in the background. */
+  async #endAsOpen(ending: Ending): Promise<void> {
+    const { marker, keeper } = this;
+    if (ending.outcome !== "terminated" && keeper.claimant.session.cluster.hasJobRecords) {
+      // The cluster must count the failure before the next waiter asks whether it may start.
+      marker.releasesOnLoss = true;
+      await this.#reportEnd(ending);
+      await Promise.allSettled([marker.giveUp(), keeper.giveUp()]);
+    } else {
+      await marker.giveUp().catch(() => {});
+      await this.#finish(ending);
     }
   }
 
   /** Reports the outcome, and releases NAME. A loss of NAME no longer matters. */
-  async #finish(outcome: Outcome, ranMs: number): Promise<void> {
-    if (outcome === "timed_out" && !this.plan.canReportTimeouts) outcome = "terminated";
-    const run = { started_at_ms: this.#startedAt, outcome, ran_ms: Math.floor(ranMs) };
-    await report(this.plan, this.keeper, run);
+  async #finish(ending: Ending): Promise<void> {
+    await this.#reportEnd(ending);
     await this.keeper.giveUp().catch(() => {}); // A failed release continues in the background.
   }
-}
 
-/** Reports with the grant of NAME or of the marker. Reports are only for display, so none rejects. */
-async function report(
-  { name, key, cron, zone, canReport }: Plan,
-  { claimant, grant }: Keeper,
-  run: Pick<Schemas["Report"], "started_at_ms" | "outcome" | "ran_ms">,
-  signal?: AbortSignal,
-): Promise<void> {
-  if (!canReport) return;
-  using scope = claimant.session.scope(signal);
-  try {
-    const fields = { occurrence: key, cron, zone, ...run };
-    await claimant.report({ name, token: grant.token }, fields, scope.signal);
-  } catch (error) {
-    const isOldCluster = hasCode(problemOf(error), "version", "bad_request", "not_found");
-    if (isOldCluster || scope.signal.aborted) return;
-    warn(
-      "TENURE_REPORT_FAILED",
-      `\`tenure jobs\` may not show the run of "${name}" for "${key}": ${messageOf(error)}`,
-    );
+  #reportEnd({ outcome, ...rest }: Ending): Promise<void> {
+    if (outcome === "timed_out" && !this.plan.canReportTimeouts) outcome = "terminated";
+    return report(this.plan, this.keeper, { ...rest, outcome, started_at_ms: this.#startedAt });
   }
 }

@@ -14,10 +14,13 @@ export const REPORTS_VERSION = 6;
 export const SCHEDULES_VERSION = 10;
 /** The first cluster version that grants a free lease to an acquire without a confirmation. */
 export const DIRECT_VERSION = 11;
+/** The first cluster version with plans, paced attempts and reasons. */
+export const RECORDS_VERSION = 12;
 /** The newest cluster version that changes what this client does. */
-export const NEWEST_VERSION = DIRECT_VERSION;
+export const NEWEST_VERSION = RECORDS_VERSION;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
+export const ATTEMPTS_MAX = 2 ** 32 - 1;
 /** In bytes. */
 export const NAMESPACE_MAX = 64;
 export const NAME_MAX = 256;
@@ -141,6 +144,8 @@ export const REMEMBER_EACH_MIN = 3_600_000;
 export const SCHEDULE_AGE_MAX = 30_000;
 /** The pause of `schedule` after that request has failed. */
 export const SCHEDULE_PAUSE = 1_000;
+/** How long a run holds its leases while it asks whether it may start. */
+export const VERDICT_WAIT = 10_000;
 /** How many calls of `schedule` read their next step or start a run at a time. */
 export const SCHEDULE_TURNS = 32;
 /** How long a run keeps its turn while it waits for its leases. */
@@ -151,6 +156,15 @@ export const LOOK_AHEAD_MAX = 2_000;
 export const REPORTS_WAIT = 1_000;
 /** A success of `once` leaves at least this cooldown, or a tenth of the period if that is less. */
 export const COOLDOWN_FLOOR = 10_000;
+/** A job that ends later than this after its time limit has ignored its cancellation. */
+export const OVERTIME_QUIET = 1_000;
+/** The most bytes of an error's type, and of its message, in a report. */
+export const REASON_PART_MAX = 200;
+/** How many wrappers of an error a report looks through. Causes can form a cycle. */
+export const CAUSES_MAX = 8;
+export const FIRE_TIMEOUT_DEFAULT = 30_000;
+/** The pause between two requests of `fire`. */
+export const FIRE_POLL = 50;
 
 /** Shortens `ms` by the largest allowed drift between two clocks. */
 export function discountDrift(ms: number): number {

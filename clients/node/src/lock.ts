@@ -2,7 +2,7 @@
 
 import { Claimant } from "./claimant.js";
 import { rejectNested } from "./enclosure.js";
-import { LeaseLostError, isError } from "./errors.js";
+import { LeaseLostError, isError, orElse } from "./errors.js";
 import { Keeper } from "./keeper.js";
 import type { Terms } from "./options.js";
 import { checkPoolSize } from "./pool.js";
@@ -27,8 +27,8 @@ export async function withClaimant<T>(
 ): Promise<T> {
   // A waiter must not win the lease that a cancelled work releases. That work may still begin a
   // call to clean up.
-  const end = session.isClosing ? session.open : session.closing;
-  using scope = new Scope(terms.signal, end.signal);
+  const closing = session.closingSignal();
+  using scope = new Scope(terms.signal, closing.aborted ? session.open.signal : closing);
   const claimant = new Claimant(session, terms);
   const result = win(claimant, scope.signal);
   void session.track(result.catch(() => claimant.abandon(names, terms.signal?.aborted ?? false)));
@@ -42,5 +42,5 @@ export function unwrapLoss(error: unknown): unknown {
 }
 
 export function isAbort(error: unknown): error is Error {
-  return isError(error) && error.name === "AbortError";
+  return orElse(false, () => isError(error) && error.name === "AbortError");
 }

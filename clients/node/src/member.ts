@@ -6,7 +6,7 @@ import type { TlsSource, TokenSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
 import { UnavailableError, errorFor, problemOf } from "./errors.js";
 import { HEARTBEAT_INTERVAL, RESPONSE_MAX, TOKEN_AGE_MAX } from "./limits.js";
-import { type Schemas, decode, encode } from "./wire.js";
+import { type Schemas, decode, encode, hasEmptyResponse } from "./wire.js";
 
 export interface Endpoint {
   text: string;
@@ -80,7 +80,7 @@ export class Member {
   async open(request: HttpRequest): Promise<Response & { path: string }> {
     const response = await this.#send(request);
     const { status, body, path } = response;
-    if (status === 200 || (status === 204 && path === "/v1/report")) return response;
+    if (status === 200 || (status === 204 && hasEmptyResponse(path))) return response;
     const failure = await readText(body)
       .then(decodeFailure)
       .catch(() => undefined);
@@ -101,7 +101,7 @@ export class Member {
   async exchange<T>(request: HttpRequest): Promise<T> {
     const response = await this.open(request);
     const text = await readText(response.body);
-    if (response.path === "/v1/report" && !text) return {} as T;
+    if (hasEmptyResponse(response.path) && !text) return {} as T;
     const body = decodeFailure(text);
     // After a heartbeat, an error has status 200 too.
     if (response.path === "/v1/acquire" && typeof body?.error?.code === "string")

@@ -5,7 +5,7 @@ import { now } from "./clock.js";
 import { rejectNested } from "./enclosure.js";
 import { usageError, warnOnce } from "./errors.js";
 import { superviseJob } from "./execution.js";
-import { JobRun, prepare } from "./job.js";
+import { JobRun, type Plan, prepare } from "./job.js";
 import type { Job } from "./lease.js";
 import {
   NAME_MAX,
@@ -45,8 +45,8 @@ export interface OccurrenceOptions extends JobOptions {
   /** Treats the occurrence as done even if the job throws, unless it was aborted. */
   countFailures?: boolean;
   /**
-   * Aborts `lease.signal` this long after the job's start. The leases stay held until the job ends.
-   * The run then fails with a `TimedOutError`, and the next caller repeats it.
+   * Aborts `lease.signal` this long after the job's start, and warns. The leases stay held until the
+   * job ends. The run then fails with a `TimedOutError`, and the next caller repeats it.
    */
   maxTimeMs?: number;
 }
@@ -95,7 +95,7 @@ export async function runOnceEach<T>(
     );
   }
   const result = await superviseJob(session, terms, (terms) =>
-    runOccurrence(session, name, terms, { ...options, key, rememberMs }, job),
+    runOccurrence(session, name, terms, { ...options, key, rememberMs, isOnceEach: true }, job),
   );
   if (!result.ran && typeof unit === "number") {
     using scope = session.scope(terms.signal);
@@ -142,7 +142,7 @@ export async function runOccurrence<T>(
   session: Session,
   name: string,
   terms: Terms,
-  options: OnceForOptions & { cron?: string; zone?: string },
+  options: OnceForOptions & Partial<Plan>,
   job: Job<T>,
 ): Promise<OccurrenceResult<T>> {
   const { key, rememberMs = REMEMBER_DEFAULT } = options;

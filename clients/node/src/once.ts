@@ -135,14 +135,17 @@ export async function requireVersion(
   version = COOLDOWNS_VERSION,
 ): Promise<Pick<Schemas["Welcome"], "cluster_version" | "cluster_version_max">> {
   const { cluster } = session;
-  // The version never falls, and no later one changes what a job does.
+  // The version never falls, and `cluster` learns of later ones by itself.
   if (cluster.isConnected && cluster.version >= Math.max(version, SCHEDULES_VERSION))
     return { cluster_version: cluster.version };
   using scope = session.scope(terms.signal);
   const deadline = Math.max(session.deadline(), terms.waitEnd);
   try {
     const timing = { deadline, isWaiting: terms.timeoutMs !== 0 };
-    return await session.read(`/v1/hello?needs=${version}`, scope.signal, timing);
+    const path = `/v1/hello?needs=${version}`;
+    const welcome = await session.read<Schemas["Welcome"]>(path, scope.signal, timing);
+    cluster.noteVersion(welcome.cluster_version);
+    return welcome;
   } catch (error) {
     if (problemOf(error)?.code !== "not_found") throw error;
     throw errorFor({

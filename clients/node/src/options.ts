@@ -67,6 +67,7 @@ export interface Terms extends LockOptions, JobOptions {
   /** The start of the call plus `timeoutMs`, or Infinity. */
   waitEnd: number;
   maxTimeMs?: number;
+  finishWithinMs?: number;
   restartAfterMs?: number;
   /** The call is a campaign. */
   standby?: boolean;

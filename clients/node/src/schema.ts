@@ -387,6 +387,79 @@ export interface components {
             /** @description The grant's token. */
             token: bigint;
         };
+        /** @description One run of a job, as its runner reported it. */
+        JobAttempt: {
+            /**
+             * Format: int32
+             * @description The command's exit code, if it exited by itself.
+             */
+            exit_code?: number;
+            /** @description The holder that ran it. */
+            holder: string;
+            /** @description The occurrence's key. */
+            occurrence: string;
+            /**
+             * Format: int64
+             * @description How long it ran. Absent unless its end was reported.
+             */
+            ran_ms?: number;
+            /**
+             * Format: int64
+             * @description When it started on the runner's wall clock, in Unix milliseconds.
+             */
+            started_at_ms: number;
+            /** @description `running`, the reported outcome, or `lost` if its grant ended without a report. */
+            state: string;
+            /** @description The token under which it ran. */
+            token: bigint;
+        };
+        /** @description A page of jobs with their occurrences. */
+        JobRecordPage: {
+            /** @description The jobs, ordered by namespace and name. Unlike `jobs`, this includes those without attempts. */
+            jobs: components["schemas"]["JobRecordView"][];
+            /** @description The cursor to pass as `after` for the next page. Absent on the last page. */
+            next?: string;
+            /**
+             * Format: int64
+             * @description The wall clock of the responding member.
+             */
+            now_ms: number;
+        };
+        /** @description One job with its occurrences. */
+        JobRecordView: components["schemas"]["JobView"] & {
+            /**
+             * @description `over_time` if its newest attempt has passed its time limit. `out_of_attempts` if its latest
+             *     scheduled occurrence with attempts gets no more.
+             */
+            attention?: string | null;
+            /** @description Newest first. The request's `attempts` limits the scheduled ones, and also the others. */
+            occurrences: components["schemas"]["OccurrenceView"][];
+            /**
+             * Format: int64
+             * @description When it was paused.
+             */
+            paused_at_ms?: number | null;
+            /** @description The principal that has paused it. */
+            paused_by?: string | null;
+            /** @description Why attempts did not succeed, by their tokens. */
+            reasons: {
+                [key: string]: string;
+            };
+            request?: components["schemas"]["RequestedRun"] | null;
+        };
+        /** @description One job. */
+        JobView: {
+            /** @description Its most recent attempts, newest first. */
+            attempts: components["schemas"]["JobAttempt"][];
+            /** @description Its newest attempt that succeeded, even if that is no longer among `attempts`. */
+            last_success?: components["schemas"]["JobAttempt"];
+            /** @description Its name. */
+            name: string;
+            /** @description Its namespace. */
+            namespace: string;
+            /** @description Its schedule, if its runners have one. */
+            schedule?: components["schemas"]["ScheduleView"];
+        };
         /** @description One lease, as returned by get and list. */
         Lease: {
             /** @description The cooldown, if one is in effect. */
@@ -454,6 +527,33 @@ export interface components {
              */
             scheduled_at_ms: number;
         };
+        /** @description One occurrence of a job, with or without attempts. */
+        OccurrenceView: {
+            /**
+             * Format: int32
+             * @description How many attempts have begun.
+             */
+            attempts: number;
+            /**
+             * Format: int32
+             * @description How many of them have failed or timed out.
+             */
+            failures: number;
+            /** @description Its key. */
+            key: string;
+            /** @description Its last attempt. */
+            last?: components["schemas"]["JobAttempt"];
+            /**
+             * Format: int64
+             * @description Absent unless the key is a time of the job's current schedule.
+             */
+            scheduled_at_ms?: number;
+            /**
+             * @description The state of its last attempt, or `over_time` while that runs past its limit. Without attempts:
+             *     `due`, `missed` or `paused`.
+             */
+            state: string;
+        };
         /** @description A page of a list. */
         Page: {
             /** @description The leases, ordered by namespace and name. */
@@ -471,6 +571,11 @@ export interface components {
             entity: string;
             /** @description The operator's reason. */
             why: string;
+        };
+        /** @description What a runner does next. */
+        Plan: components["schemas"]["SchedulePlan"] & {
+            /** @description Whether the runner should first send `register_job`. */
+            register: boolean;
         };
         /** @description The slots and the queue of a pool. */
         PoolQueue: {
@@ -542,6 +647,27 @@ export interface components {
              * @description How long it has waited, on the lease clock. Absent if the leader cannot tell.
              */
             waited_ms?: number;
+        };
+        /** @description Tell the cluster a job's schedule, so that it notices if the job never runs. Idempotent. */
+        RegisterJob: {
+            /** @description Its cron expression. */
+            cron: string;
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description The job's name. */
+            name: string;
+            /** @description The job's namespace. */
+            namespace?: string;
+            /**
+             * Format: uint64
+             * @description The caller's wall clock. A new or changed schedule counts from this time.
+             */
+            now_ms: number;
+            /** @description The time zone of `cron`. */
+            zone: string;
         };
         /** @description End a grant, so that the lease can be granted again. */
         Release: {
@@ -619,6 +745,57 @@ export interface components {
             /** @description The time zone of `cron`. */
             zone?: string | null;
         };
+        /** @description A report with the attempt's limits and reason. Idempotent: the first reported end stays. */
+        ReportAttempt: {
+            /**
+             * Format: int32
+             * @description That field of the runner's `plan` calls.
+             */
+            attempts?: number | null;
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds. It replaces that of `report`.
+             */
+            deadline_ms?: number | null;
+            /**
+             * Format: int64
+             * @description The runner's limit on the attempt's time.
+             */
+            max_time_ms?: number | null;
+            /** @description Whether the key is one of `--once-each`, which removes the job's schedule. */
+            once_each?: boolean;
+            /** @description Why it did not succeed. The member escapes control characters, and keeps the first 256 bytes. */
+            reason?: string | null;
+            /** @description The start or the end. */
+            report: components["schemas"]["Report"];
+        };
+        /** @description A request to run a job now. */
+        RequestedRun: {
+            /**
+             * Format: int64
+             * @description When it asked.
+             */
+            at_ms: number;
+            /**
+             * Format: int32
+             * @description The run has begun once the occurrence has more attempts than this.
+             */
+            attempts_before: number;
+            /** @description The principal that asked. */
+            by: string;
+            /**
+             * Format: int64
+             * @description The request is dropped unless a scheduler has taken it by then.
+             */
+            expires_at_ms: number;
+            /** @description The key to run. */
+            key: string;
+            /**
+             * Format: int64
+             * @description How long this member now lets schedulers sleep. An idle one sees the request within about this time.
+             */
+            poll_ms: number;
+        };
         /** @description Revoke a grant, as an operator. The grant can no longer be extended, and ends at its deadline. */
         Revoke: {
             /**
@@ -669,11 +846,25 @@ export interface components {
             /** @description The grant's token. */
             token: bigint;
         };
+        /** @description Ask a job's schedulers to run it now. While the request waits for one, a repeat returns it again. */
+        RunJob: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description The key of a failed or missed occurrence. Default: a new key, the local time with seconds. */
+            key?: string | null;
+            /** @description The job's name. */
+            name: string;
+            /** @description The job's namespace. */
+            namespace?: string;
+        };
         /** @description What a caller with a schedule does next. */
         SchedulePlan: {
             /**
              * Format: int64
-             * @description The last scheduled time that the caller has been told of.
+             * @description The time up to which the caller has had its offers.
              */
             after_ms: number;
             /** @description The normalized expression, for the reports. */
@@ -702,6 +893,25 @@ export interface components {
             /** @description The normalized zone. */
             zone: string;
         };
+        /** @description A job's schedule, compared with its reports. */
+        ScheduleView: {
+            /** @description The cron expression. */
+            cron: string;
+            /** @description The keys among the last 64 occurrences that have not succeeded and do not run, newest first. */
+            missed: string[];
+            /**
+             * Format: int64
+             * @description The next scheduled time.
+             */
+            next_at_ms: number;
+            /**
+             * Format: int64
+             * @description How many of them follow the last success.
+             */
+            overdue: number;
+            /** @description The time zone. */
+            zone: string;
+        };
         /** @description The source and age of a stale read. */
         Stale: {
             /**
@@ -716,6 +926,18 @@ export interface components {
              * @example 2
              */
             member: string;
+        };
+        /** @description Whether a runner may start the occurrence whose leases it holds. If not, it releases them. */
+        StartVerdict: {
+            /** @description Why it may not start. */
+            message: string;
+            /** @description `start`, `wait`, `paused`, `out_of_attempts` or `too_late`. Only `start` permits it. */
+            verdict: string;
+            /**
+             * Format: int64
+             * @description With `wait`: the time until the next attempt.
+             */
+            wait_ms: number;
         };
         /**
          * @description Transfer a lease to another holder in one step. The caller must stop acting as the holder before

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { onAbort } from "./abort.js";
-import { timers } from "./clock.js";
+import { now, sleepUntil, timers } from "./clock.js";
 
 const DISPOSED = new Error("the operation has ended");
 
@@ -29,6 +29,18 @@ export class Scope extends AbortController {
   /** Aborts the scope after `ms`, unless the returned timer is disposed first. */
   limit(ms: number): Disposable {
     return timers.setTimeout(() => this.abort(new Error(`no response within ${ms} ms`)), ms);
+  }
+
+  /** Aborts the scope `ms` after `parent`, with its reason. */
+  follow(parent: AbortSignal | undefined, ms: number): this {
+    if (!parent || this.signal.aborted) return this;
+    const abortLater = async (): Promise<void> => {
+      if (ms > 0) await sleepUntil(now() + ms, this.signal, { ref: false });
+      this.abort(parent.reason);
+    };
+    if (parent.aborted) void abortLater();
+    else this.#links.push(onAbort(parent, () => void abortLater()));
+    return this;
   }
 
   /**

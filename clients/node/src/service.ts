@@ -19,6 +19,7 @@ export async function untilShutdown<T>(
   call: string,
   signal: AbortSignal | undefined,
   loop: (shutdown: AbortSignal) => Promise<T>,
+  finishWithinMs?: number,
 ): Promise<T | undefined> {
   session.open.signal.throwIfAborted();
   using shutdown = new Scope();
@@ -28,7 +29,7 @@ export async function untilShutdown<T>(
   using caller = new Scope(signal, session.closing.signal);
   if (caller.signal.aborted) return undefined;
   caller.signal.addEventListener("abort", shutDown);
-  return await session.supervise(loop(shutdown.signal));
+  return await session.supervise(loop(shutdown.signal), finishWithinMs);
 }
 
 /** Whether waiting can cure this error. */

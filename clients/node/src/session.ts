@@ -4,7 +4,7 @@ import type { Request } from "./attempt.js";
 import { Call } from "./call.js";
 import { now, settledWithin, timers } from "./clock.js";
 import { Cluster } from "./cluster.js";
-import { isSupervised } from "./enclosure.js";
+import { finishTime, isSupervised } from "./enclosure.js";
 import { UsageError } from "./errors.js";
 import { Janitor } from "./janitor.js";
 import { CLOSE_WAIT, NESTED_REJECTION_WAIT } from "./limits.js";
@@ -13,7 +13,7 @@ import { type MemberSource, Roster } from "./roster.js";
 import { Scope } from "./scope.js";
 import { ShutdownBudget } from "./shutdown.js";
 import { Turns } from "./turns.js";
-import { type LeaseState, type Schemas, withQuery } from "./wire.js";
+import { type Command, type LeaseState, type Schemas, withQuery } from "./wire.js";
 
 /** The checked configuration of a client. */
 export interface Settings {
@@ -48,8 +48,10 @@ export class Session {
   readonly warnedPools = new Set<string>();
   /** The token of each slot that a lock call has returned, by name, until its release. */
   readonly heldSlots = new Map<string, bigint>();
-  /** The running jobs, lock callbacks and calls of `lead`. */
-  readonly #supervised = new Set<Promise<unknown>>();
+  /** The running jobs, lock callbacks and calls of `lead`, and how long `close` waits for each. */
+  readonly #supervised = new Map<Promise<unknown>, number>();
+  /** Each aborts that many milliseconds after `closing`. */
+  readonly #closings = new Map([[0, this.closing]]);
   readonly #tasks = new Set<Promise<unknown>>();
   readonly #generatedHolder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`;
   /** The result of `close`. */
@@ -73,6 +75,18 @@ export class Session {
 
   get isClosing(): boolean {
     return this.closing.signal.aborted;
+  }
+
+  /**
+   * Aborts when `close` cancels the current task. A job with `finishWithinMs` could not finish if
+   * the calls inside it were cancelled earlier.
+   */
+  closingSignal(finishWithinMs = finishTime(this)): AbortSignal {
+    const scope =
+      this.#closings.get(finishWithinMs) ??
+      new Scope(this.open.signal).follow(this.closing.signal, finishWithinMs);
+    this.#closings.set(finishWithinMs, scope);
+    return scope.signal;
   }
 
   /** Resolves once a member has responded. */
@@ -130,8 +144,8 @@ export class Session {
   }
 
   /** Makes `close` keep the leases for a limited time, until a work has ended. */
-  supervise<T>(call: Promise<T>): Promise<T> {
-    this.#supervised.add(call);
+  supervise<T>(call: Promise<T>, finishWithinMs = finishTime(this)): Promise<T> {
+    this.#supervised.set(call, finishWithinMs + CLOSE_WAIT);
     return call.finally(() => this.#supervised.delete(call));
   }
 
@@ -141,6 +155,11 @@ export class Session {
     options?: ReadOptions,
   ): Promise<T> {
     const call = new Call(this.cluster, { read: path, deadline: this.deadline(), ...options });
+    return (await call.run<T>(signal)).response;
+  }
+
+  async send<T>(command: Command, signal: AbortSignal): Promise<T> {
+    const call = new Call(this.cluster, { command, deadline: this.deadline() });
     return (await call.run<T>(signal)).response;
   }
 
@@ -176,7 +195,7 @@ export class Session {
   async #close(): Promise<void> {
     this.closing.abort(new UsageError("the client is closed: connect again"));
     if (this.#supervised.size > 0)
-      await settledWithin(Promise.allSettled(this.#supervised), CLOSE_WAIT);
+      await Promise.all([...this.#supervised].map(([call, ms]) => settledWithin(call, ms)));
     this.open.abort(this.closing.signal.reason);
     using timer = this.cleanup.limit(Math.ceil(this.shutdownBudget.remainingMs));
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);

@@ -11,11 +11,15 @@ import { ATTACH_REMEDY, type ServerHandle, attach, attachError } from "./attach.
 import { Client } from "./client.js";
 import { type ConnectOptions, configure, parseEndpoints } from "./config.js";
 import { UsageError } from "./errors.js";
+import { type FiredRun, fire } from "./fire.js";
 import { testServers } from "./isolation.js";
+import { FIRE_TIMEOUT_DEFAULT } from "./limits.js";
+import { checkKeys, parseName } from "./options.js";
 import { isContent } from "./secrets.js";
 import { Session } from "./session.js";
 
 export { FakeLease } from "./fake.js";
+export type { FiredRun };
 
 const SECURITY_VARIABLES = [
   "CA",
@@ -54,6 +58,11 @@ export interface TestServer extends AsyncDisposable {
    * default namespace is chosen as for `namespace`.
    */
   lose(name: string, options?: Pick<ConnectOptions, "namespace">): Promise<void>;
+  /**
+   * Makes the program's `schedule` run its job now, under a new key. Resolves when that attempt has
+   * ended, even if it has failed. Rejects with a `UsageError` after `timeoutMs` (default: 30,000).
+   */
+  fire(name: string, options?: { namespace?: string; timeoutMs?: number }): Promise<FiredRun>;
   /** Freezes the server, as in an outage. Throws a `UsageError` if the server is shared. */
   stop(): void;
   resume(): void;
@@ -80,17 +89,25 @@ export async function startServer(given: TestClientOptions = {}): Promise<TestSe
     inherited: process.env.TENURE_ENDPOINTS,
   };
   testServers.add(kit);
-  const clients: Client[] = [];
-  const connect = async (options?: TestClientOptions): Promise<Client> => {
+  const sessions: Session[] = [];
+  const openSession = async (options?: TestClientOptions): Promise<Session> => {
     const { TENURE_NAMESPACE } = process.env;
     const namespace = options?.namespace ?? defaults.namespace;
     const settings = configure(
       { ...defaults, ...options, namespace, endpoints: server.endpoint },
       { TENURE_NAMESPACE },
     );
-    const client = new Client(await new Session(settings).connect());
-    clients.push(client);
-    return client;
+    const session = await new Session(settings).connect();
+    sessions.push(session);
+    return session;
+  };
+  const connect: TestServer["connect"] = async (options) => new Client(await openSession(options));
+  const fireJob: TestServer["fire"] = async (name, options = {}) => {
+    checkKeys(options, ["namespace", "timeoutMs"]);
+    const { namespace, timeoutMs = FIRE_TIMEOUT_DEFAULT } = options;
+    const job = parseName("name", name);
+    const session = await openSession({ namespace });
+    return fire(session, job, timeoutMs).finally(() => session.close());
   };
   const lose: TestServer["lose"] = async (name, { namespace } = {}) => {
     await using operator = await connect({ namespace });
@@ -108,7 +125,7 @@ export async function startServer(given: TestClientOptions = {}): Promise<TestSe
     replaceEnv(previousEnv ?? {});
     previousEnv = undefined;
     server.resume();
-    await Promise.all(clients.map((client) => client.close()));
+    await Promise.all(sessions.map((session) => session.close()));
     testServers.delete(kit);
     await server.end();
   };
@@ -122,6 +139,7 @@ export async function startServer(given: TestClientOptions = {}): Promise<TestSe
       connect,
       setEnv,
       lose,
+      fire: fireJob,
       stop,
       resume,
       close,

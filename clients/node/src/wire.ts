@@ -18,10 +18,17 @@ export type Command =
   | { path: "/v1/claim"; body: Schemas["Claim"] | Schemas["ClaimAll"] }
   | { path: "/v1/acquire"; body: Schemas["Acquire"] }
   | { path: "/v1/extend"; body: Schemas["Extend"] }
+  | { path: "/v1/jobs/register"; body: Schemas["RegisterJob"] }
+  | { path: "/v1/jobs/report"; body: Schemas["ReportAttempt"] }
+  | { path: "/v1/jobs/run"; body: Schemas["RunJob"] }
   | { path: "/v1/release"; body: Schemas["Release"] }
   | { path: "/v1/report"; body: Schemas["Report"] }
   | { path: "/v1/revoke"; body: Schemas["Revoke"] }
   | { path: "/v1/transfer"; body: Schemas["Transfer"] };
+
+export function hasEmptyResponse(path: string): boolean {
+  return ["/v1/report", "/v1/jobs/report", "/v1/jobs/register"].includes(path);
+}
 
 export function encode(body: object): string {
   return JSON.stringify(body, (_, value: unknown) =>
@@ -52,7 +59,8 @@ export function fits(
   { path, body }: Command,
   response: Partial<Grant & Schemas["Grants"]>,
 ): boolean {
-  if (path === "/v1/report") return true; // Its response names nothing.
+  if (hasEmptyResponse(path)) return true;
+  if (path === "/v1/jobs/run") return "key" in response;
   if ("token" in body) {
     return response.token === body.token && (path !== "/v1/extend" || grants(response, body.name));
   }
@@ -63,7 +71,7 @@ export function fits(
       (response.slot ?? Infinity) < body.slots && grants(response, `${body.name}/${response.slot}`)
     );
   }
-  return grants(response, body.name);
+  return "name" in body && grants(response, body.name);
 }
 
 function grants(grant: Partial<Grant>, name: string): boolean {

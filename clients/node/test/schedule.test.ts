@@ -118,6 +118,13 @@ describe("schedules", { concurrency: true, timeout: PATIENCE }, () => {
       { timeoutMs: 1 },
       { catchUpMs: -1 },
       { maxTimeMs: "1m" },
+      { attempts: 0 },
+      { attempts: 1.5 },
+      { attempts: 2, atMostOnce: true },
+      { attempts: 2, countFailures: true },
+      { retryAfterMs: 1 },
+      { finishWithinMs: Infinity },
+      { reportMessages: "false" },
     ])
       await assert.rejects(
         client.schedule("a", { ...OPTIONS, ...wrong } as never, succeed),
