@@ -27,13 +27,18 @@ type firing struct {
 }
 
 func setUpFiring(t *testing.T, warning string) firing {
-	t.Parallel()
-	server := tenuretest.Start(t)
+	f := setUp(t)
 	log := &warningLog{text: warning}
-	config := tenure.Config{
-		Endpoints: []string{server.Endpoint}, RequestTimeout: patience, Logger: slog.New(slog.NewTextHandler(log, nil)),
-	}
-	return firing{fixture{connect(t, config), t, config}, server, log}
+	f.config.Logger = slog.New(slog.NewTextHandler(log, nil))
+	f.Client = connect(t, f.config)
+	// FireIn needs only the endpoint, so these tests can share a server.
+	return firing{f, &tenuretest.Server{Endpoint: f.config.Endpoints[0]}, log}
+}
+
+// lose ends a grant, and tells its holder without waiting for the next extend.
+func (f firing) lose(lease *tenure.Lease) {
+	f.revoke(lease.Name(), "--now")
+	_ = lease.SetValue(ctx, "")
 }
 
 func (f firing) schedule(ctx context.Context, work tenure.Work, opts ...tenure.Option) error {
@@ -42,9 +47,14 @@ func (f firing) schedule(ctx context.Context, work tenure.Work, opts ...tenure.O
 	return f.Schedule(ctx, "a", inHalfADay, "UTC", job, append(opts, longTTL)...)
 }
 
-// fire returns the attempt's state and reason.
+// fire returns the attempt's state and reason, or the error.
 func (f firing) fire() string {
-	attempt := must(f.server.Fire(ctx, "a"))
+	waiting, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	attempt, err := f.server.FireIn(waiting, f.config.Namespace, "a")
+	if err != nil {
+		return err.Error()
+	}
 	return strings.TrimSpace(attempt.State + " " + attempt.Reason)
 }
 
@@ -192,16 +202,25 @@ func TestLossOfAnEnclosingLeaseLeavesNoTimeToFinish(t *testing.T) {
 	f := setUpFiring(t, "")
 	outer := must(f.Lock(ctx, "outer", longTTL))
 	go f.schedule(outer.Context(), func(working context.Context, lease *tenure.Lease) error {
-		check(f.server.Lose("outer"))
+		f.lose(outer)
 		return untilCancelled(working, lease)
 	}, tenure.WithFinishWithin(time.Hour))
-	equal(t, must(f.server.Fire(ctx, "a")).State, "terminated")
+	equal(t, f.fire(), "terminated shutdown")
 }
 
 func TestFireAwaitsTheReportOfALostAttempt(t *testing.T) {
 	f := setUpFiring(t, "")
+	var reads atomic.Int64
+	proxy := proxyTo(f.server.Endpoint)
+	proxy.ModifyResponse = func(*http.Response) error {
+		reads.Add(1)
+		return nil
+	}
+	f.server.Endpoint = serve(t, "127.0.0.1:0", proxy)
 	go f.schedule(ctx, func(working context.Context, lease *tenure.Lease) error {
-		check(f.server.Lose("a"))
+		f.lose(lease)
+		before := reads.Load()
+		until(t, func() bool { return reads.Load() > before+1 }) // Fire has seen the state "lost".
 		return untilCancelled(working, lease)
 	})
 	equal(t, f.fire(), "terminated revoked")
