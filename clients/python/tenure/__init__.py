@@ -14,8 +14,9 @@ Modules:
     session    the calls that take leases; `queries` has the reads, and `results` their types
     takes      the steps that those calls share; `turns` spreads a burst of them
     jobs       the calls for jobs; `once` and `period` space the runs
-    schedule   asks the cluster which occurrence is due, and runs it
+    schedule   runs the occurrences that `planner` gets from the cluster; `exits` judges sys.exit
     once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
+    reasons    why an attempt did not succeed (pure)
     occurrence keys, markers and defaults; `zone` checks TZ
     job_guard  decides whether a job was interrupted, with `signals` and `sigterm_watch`
     settings   the arguments of `connect`; `namespace` and `holder` choose those defaults

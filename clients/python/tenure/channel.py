@@ -110,7 +110,7 @@ class Channel:
         """The seconds until a holder time, or zero if it has passed."""
         return max(0, instant - self.clock.now()) / SECOND
 
-    async def sleep_until(self, instant: int, step: float = timers.STEP_SECONDS) -> None:
+    async def sleep_until(self, instant: int) -> None:
         """Sleeps in short steps, because the loop's clock can be slower, or stop in a suspend."""
         while left := self.until(instant):
-            await timers.sleep(min(left, step))
+            await timers.sleep(min(left, timers.STEP_SECONDS))

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Self
 
-from . import blocks
+from . import blocks, timers
 from .belief import Lost
 from .blocks import Block
 from .cancel import keep_count_exact
@@ -24,14 +24,21 @@ from .results import Fields
 from .signals import is_clean_exit
 from .sigterm_watch import SigtermWatch
 
+_CANCELLED = "a signal or its caller cancelled it"
+
 _log = logging.getLogger("tenure")
 
 
 class JobGuard(Guard):
     """The guard of a job's lease."""
 
-    def __init__(self, grant: Grant) -> None:
+    def __init__(self, grant: Grant, finish_within: float = 0.0) -> None:
         super().__init__(grant)
+        self._finish_within = finish_within
+        #: When a shutdown cancels the job, in holder time. None unless a shutdown waits for it.
+        self._finish_by: int | None = None
+        #: The end of `max_time`, in holder time.
+        self._limit_at: int | None = None
         #: The cancellation that the job has received.
         self._received: Lost | None = None
         #: The tasks that may end the job, each with its number of cancellations before the job.
@@ -71,16 +78,28 @@ class JobGuard(Guard):
 
     def _limit_time(self, max_time: float) -> None:
         """Stops the job `max_time` seconds from now."""
-        ends = self._channel.after(max_time)
+        ends = self._limit_at = self._channel.after(max_time)
 
         async def watch() -> None:
             await self._channel.sleep_until(ends)
             reason = f"it has run for its max_time of {max_time:.12g} s"
-            if not self._grant.runs:
-                _log.warning("the job %r must stop, but is not in guard.run: %s", self.name, reason)
+            fate = "is cancelled" if self._grant.runs else "must stop, but is not in guard.run"
             self._grant.stop_work("timed_out", reason)
+            # The work may be stuck in a call that no cancellation ends, so log before its end.
+            _log.warning(
+                "occurrence %s: the job %r %s: %s", self.occurrence, self.name, fate, reason
+            )
 
         self._grant.listeners.append(asyncio.create_task(watch()).cancel)
+
+    def _shut_down(self, why: str = "cancelled", reason: str = _CANCELLED) -> None:
+        """Stops the job after its `finish_within`, which counts from the first call."""
+        if not self._finish_within:
+            self._grant.stop_work(why, reason)
+        elif self._finish_by is None:
+            self._finish_by = self._channel.after(self._finish_within)
+            cancel = timers.call_later(self._finish_within, self._grant.stop_work, why, reason)
+            self._grant.listeners.append(cancel)
 
     def _is_running(self, closer: object) -> bool:
         """Whether a close by this task or thread must wait for the job. Thread-safe."""
@@ -96,7 +115,7 @@ class JobGuard(Guard):
     def _note_cancellation(self) -> None:
         """Records that a signal or the caller has cancelled the job, unless that has ended."""
         if self._received is None and not self._error():
-            self._received = Lost(self.token, "cancelled", "a signal or its caller cancelled it")
+            self._received = Lost(self.token, "cancelled", _CANCELLED)
 
     def _interruption(self) -> LeaseLost | None:
         stop = next((grant.stop for grant in self._grants if grant.stop), None)

@@ -57,22 +57,13 @@ class Jobs(Takes):
                 f"remember is {short:.12g} s, but the unit of the job {name!r} is "
                 f"{interval.seconds} s, so an occurrence can run again: give at least the unit"
             )
-        job = self.once_for(
-            name,
-            key,
-            holder=holder,
-            ttl=ttl,
-            value=value,
-            namespace=namespace,
-            timeout=interval.seconds if timeout is None else timeout,
-            remember=interval.remember_seconds if remember is None else remember,
-            at_most_once=at_most_once,
-            count_failures=count_failures,
-            stop_margin=stop_margin,
-            max_time=max_time,
-        )
+        timeout = interval.seconds if timeout is None else timeout
+        remember = interval.remember_seconds if remember is None else remember
+        request = self._request(namespace, name, ttl, value)
+        occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
+        occurrence = replace(occurrence, max_time=limit_seconds(max_time), is_once_each=True)
         try:
-            return await job
+            return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin)
         except Done:
             if interval.calendar_format is None:
                 lease = {"namespace": self._namespace(namespace), "name": name}
@@ -109,8 +100,8 @@ class Jobs(Takes):
         """
         request = self._request(namespace, name, ttl, value)
         occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
-        limit = limit_seconds(max_time)
-        return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin, limit)
+        occurrence = replace(occurrence, max_time=limit_seconds(max_time))
+        return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin)
 
     @taking
     async def once(
@@ -156,8 +147,7 @@ class Jobs(Takes):
         holder: str | None,
         timeout: Duration | None,
         stop_margin: Duration,
-        max_time: float | None,
-    ) -> Guard:
+    ) -> JobGuard:
         timeout_at = self._timeout_at(timeout)
         guard = await self._take_job(
             request,
@@ -166,8 +156,8 @@ class Jobs(Takes):
             timeout_at,
             lambda named: once_for(self._claimer, named, occurrence, timeout_at),
         )
-        if max_time is not None:
-            guard._limit_time(max_time)
+        if occurrence.max_time is not None:
+            guard._limit_time(occurrence.max_time)
         return guard
 
     async def _take_job(

@@ -7,6 +7,7 @@ The wall clock only names an occurrence. It decides nothing about leases.
 """
 
 import re
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from unicodedata import normalize
@@ -104,6 +105,18 @@ class Occurrence:
     count_failures: bool
     #: The fields `cron` and `zone` of the reports, if the job has a schedule.
     schedule: dict[str, str] = field(default_factory=dict)
+    #: Whether the key is one of `once_each`.
+    is_once_each: bool = False
+    #: The limit on the run's time, in seconds.
+    max_time: float | None = None
+    #: The limit on the failed attempts of all processes together.
+    attempts: int | None = None
+    #: How long the run may continue at a shutdown, in seconds.
+    finish_within: float = 0.0
+    #: Whether the reason of a failure includes the error's message.
+    report_messages: bool = False
+    #: If the job has a schedule: decides whether a key may start, once both leases are held.
+    may_start: Callable[[str], Awaitable[bool]] | None = None
 
     @staticmethod
     def of(
@@ -129,6 +142,13 @@ class Occurrence:
     def marker(self) -> str:
         """The name of the marker."""
         return f"{self.name}/for/{self.key}"
+
+    @property
+    def max_time_ms(self) -> int | None:
+        """`max_time` for the reports. A limit of more than ten years counts as none."""
+        if self.max_time is None or self.max_time > 3_660 * DAY_SECONDS:
+            return None
+        return max(1, round(self.max_time * 1_000))
 
     def how_to_repeat(self, is_marked: bool) -> str:
         """Advice for an error message. `is_marked` is true if the marker may have its cooldown."""

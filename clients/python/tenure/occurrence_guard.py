@@ -2,35 +2,49 @@
 
     end both beliefs ──▶ release the marker ──▶ report the outcome ──▶ release the job's lease
 
-The marker goes first, so that a crash during the other steps cannot repeat a successful job. The
-steps are background tasks, which continue if the caller is cancelled.
+The marker goes first, so that a crash during the other steps cannot repeat a successful job. After
+a failure, the report goes first, so that the cluster counts it before the next waiter asks to start.
+The steps are background tasks, which continue if the caller is cancelled.
 """
 
 import asyncio
+import logging
+from typing import NamedTuple
 
-from . import timers
+from . import reasons, timers
 from .blocks import Block
 from .call import DEADLINE_SECONDS
-from .clock import MS
+from .clock import MS, SECOND
 from .grant import Grant, cooldown_fields, refusal_of, reported_loss
 from .job_guard import JobGuard
 from .occurrence import Occurrence
 from .outcome import TenureError, Unknown, explained
 from .report import attempt_fields, report
 from .results import Fields
-from .version import SCHEDULES_SINCE
+from .version import PLANS_SINCE, SCHEDULES_SINCE
 
 #: How long a caller waits for the report and the plain releases together, in seconds.
 END_SECONDS = DEADLINE_SECONDS + 1
+#: A job that ends this long after its time limit has ignored the cancellation, in seconds.
+OVERRUN_SECONDS = 0.5
 
 Failures = list[tuple[Grant, TenureError]]
+
+_log = logging.getLogger("tenure")
+
+
+class EndReport(NamedTuple):
+    """How an attempt has ended."""
+
+    outcome: str
+    reason: str | None
 
 
 class OccurrenceGuard(JobGuard):
     """The guard of the job's lease. The loss of the marker counts as the loss of that lease."""
 
     def __init__(self, grant: Grant, marker: Grant, occurrence: Occurrence) -> None:
-        super().__init__(grant)
+        super().__init__(grant, occurrence.finish_within)
         self.occurrence = occurrence.key
         self._grants = (grant, marker)
         self._marker, self._rules = marker, occurrence
@@ -46,7 +60,10 @@ class OccurrenceGuard(JobGuard):
         return min(grant.safe_until for grant in self._grants)
 
     async def _report_start(self) -> None:
-        await report(self._grant, self._attempt)
+        await report(self._grant, self._rules, self._attempt)
+
+    async def _abort_start(self, error: BaseException | None) -> None:
+        await self._conclude(self._end_report("terminated", error), 0, "release", {})
 
     def _mark_early(self) -> asyncio.Task[TenureError | None] | None:
         """Starts the marker's release for `at_most_once`. None if the marker is already lost."""
@@ -67,7 +84,8 @@ class OccurrenceGuard(JobGuard):
     async def _give_up(self, verb: str, fields: Fields) -> Failures:
         self._check_task()
         is_stopped = self._error() or self._received
-        return await self._conclude("terminated" if is_stopped else "failed", 0, verb, fields)
+        end = self._end_report("terminated" if is_stopped else "failed", None)
+        return await self._conclude(end, 0, verb, fields)
 
     async def _end_job(self, error: BaseException | None) -> TenureError | None:
         rules = self._rules
@@ -78,7 +96,8 @@ class OccurrenceGuard(JobGuard):
         else:
             outcome, counts = "failed", rules.count_failures
         cooldown_ms = rules.remember_ms if counts and not rules.at_most_once else 0
-        for grant, failure in await self._conclude(outcome, cooldown_ms, "release", {}):
+        end = self._end_report(outcome, error)
+        for grant, failure in await self._conclude(end, cooldown_ms, "release", {}):
             lost = reported_loss(grant.belief.token, refusal_of(failure))
             if cooldown_ms and grant is self._marker:
                 return explained(
@@ -92,43 +111,71 @@ class OccurrenceGuard(JobGuard):
         return self._loss()
 
     async def _conclude(
-        self, outcome: str, cooldown_ms: int, verb: str, fields: Fields
+        self, end: EndReport, cooldown_ms: int, verb: str, fields: Fields
     ) -> Failures:
         """Runs the module's steps once. `verb` and `fields` end the grant of the job's lease."""
         if not self._needs_ending():
             return []
         self._channel.check_usable()
         self._is_concluded = True
-        first = self._marker.give_up("release", cooldown_fields(cooldown_ms))
-        reporting = self._report_end(outcome, after=first)
+        self._warn_of_overrun()
+        is_failure = end.outcome in ("failed", "timed_out") and not cooldown_ms
+        if is_failure and self._channel.links.version.number >= PLANS_SINCE:
+            reporting = self._report_end(end)
+            first = self._marker.give_up("release", {}, after=reporting)
+        else:
+            first = self._marker.give_up("release", cooldown_fields(cooldown_ms))
+            reporting = self._report_end(end, after=first)
         last = self._grant.give_up(verb, fields, after=reporting)
         if first is not None and cooldown_ms:
             await asyncio.wait([first])
-        if not (final := last or reporting).done():
-            await timers.wait([final], END_SECONDS)
+        if steps := [step for step in (first, reporting, last) if step and not step.done()]:
+            await timers.wait(steps, END_SECONDS)
         return [
             (grant, error)
             for grant, call in ((self._marker, first), (self._grant, last))
             if call and (error := call.result() if call.done() else Unknown(1, None))
         ]
 
+    def _end_report(self, outcome: str, error: BaseException | None) -> EndReport:
+        ended = self._error()
+        lost = self._received or (ended.lost if ended else self._grant.belief.doom)
+        if outcome == "terminated" and lost:
+            if lost.why == "timed_out" and self._channel.links.version.number >= SCHEDULES_SINCE:
+                outcome = "timed_out"
+            return EndReport(outcome, reasons.of_interruption(lost, self._rules.max_time_ms))
+        if error is None:
+            return EndReport(outcome, None)
+        return EndReport(outcome, reasons.of_error(error, self._rules.report_messages))
+
     def _report_end(
-        self, outcome: str, after: asyncio.Task[TenureError | None] | None = None
+        self, end: EndReport, after: asyncio.Task[TenureError | None] | None = None
     ) -> asyncio.Task[None]:
         ran_ms = (self._channel.clock.now() - self._grant.began) // MS
-        is_timed_out = self._received is not None and self._received.why == "timed_out"
-        if is_timed_out and self._channel.links.version.number >= SCHEDULES_SINCE:
-            outcome = "timed_out"
+        fields = self._attempt | {"outcome": end.outcome, "ran_ms": ran_ms}
 
         async def send() -> None:
             if after is not None:
                 await asyncio.wait([after])
-            await report(self._grant, self._attempt | {"outcome": outcome, "ran_ms": ran_ms})
+            await report(self._grant, self._rules, fields, end.reason)
 
         return self._channel.spawn(send())
+
+    def _warn_of_overrun(self) -> None:
+        if self._limit_at is None or self._received is None or self._received.why != "timed_out":
+            return
+        late = (self._channel.clock.now() - self._limit_at) / SECOND
+        if late >= OVERRUN_SECONDS:
+            message = (
+                "occurrence %s: the job %r ignored its cancellation for %.1f s, and stays timed out"
+            )
+            if not self._rules.at_most_once:
+                message += ". Other replicas repeat it, unless a schedule's `attempts` limits that"
+            _log.warning(message, self.occurrence, self.name, late)
 
     # A closing session ends both grants. Without a report, the job would look like a crash.
     def _report_close(self) -> None:
         if self._channel.is_closing and self._needs_ending():
             self._is_concluded = True
-            self._report_end("terminated")
+            end = EndReport("terminated", reasons.SHUTDOWN)
+            self._report_end(self._end_report("terminated", None) if self._received else end)

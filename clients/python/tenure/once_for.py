@@ -7,11 +7,12 @@
       └──────release the other────┘
 
 The job's lease keeps different occurrences from overlapping. With `at_most_once`, the marker gets
-its cooldown before the caller gets the guard.
+its cooldown before the caller gets the guard. A schedule asks `may_start` before the report.
 """
 
 import asyncio
 import contextlib
+import sys
 from dataclasses import replace
 
 from . import timers
@@ -20,7 +21,7 @@ from .cancel import CancelScope
 from .channel import Channel
 from .claimer import Claimer
 from .grant import Grant, refusal_of
-from .guard import Guard
+from .guard import Guard, Guards
 from .occurrence import Occurrence
 from .occurrence_guard import OccurrenceGuard
 from .once import check_limit
@@ -34,10 +35,14 @@ from .version import SCHEDULES_SINCE
 COOLDOWN_POLL_SECONDS = 0.5
 
 
+class Skipped(Exception):
+    """A scheduled occurrence runs elsewhere, or may not start now. No lease is held."""
+
+
 async def once_for(
     claimer: Claimer, request: Request, occurrence: Occurrence, timeout_at: int | None
 ) -> OccurrenceGuard:
-    """Returns the job's guard, or raises Done."""
+    """Returns the job's guard, or raises Done. With a schedule, it can also raise Skipped."""
     claimer.reject_nested(request)
     ends = NEVER if timeout_at is None else timeout_at
     while (guard := await _try_to_start(claimer, request, occurrence, ends)) is None:
@@ -53,11 +58,8 @@ async def once_for(
 async def _try_to_start(
     claimer: Claimer, request: Request, occurrence: Occurrence, ends: int
 ) -> OccurrenceGuard | None:
-    marker = await _hold(claimer, replace(request, name=occurrence.marker, value=None), ends)
-    if not isinstance(marker, Guard):
-        done = Done(marker)
-        done.occurrence = occurrence.key
-        raise done
+    marker = await _hold_marker(claimer, request, occurrence, ends)
+    held = [marker]
     guard, is_ready = None, False
     try:
         with CancelScope() as scope:
@@ -66,7 +68,10 @@ async def _try_to_start(
             lease = await _hold(claimer, request, ends)
             if not isinstance(lease, Guard):
                 raise _mixed_with_once(request.name, lease)
+            held.append(lease)
             lease._grant.listeners.append(scope.cancel)
+            if occurrence.may_start and not await occurrence.may_start(occurrence.key):
+                raise Skipped
             guard = OccurrenceGuard(lease._grant, marker._grant, occurrence)
             claimer.substitute(guard)
             await guard._report_start()
@@ -77,17 +82,34 @@ async def _try_to_start(
         is_ready = True
         return guard
     except TenureError as error:
-        is_timed_out = (refusal_of(error) or {}).get("code") == "still_held"
-        if is_timed_out and claimer.channel.links.version.number >= SCHEDULES_SINCE:
+        if _is_timed_out(error) and claimer.channel.links.version.number >= SCHEDULES_SINCE:
             end = {"outcome": "wait_timed_out", "ran_ms": 0}
-            await report(marker._grant, attempt_fields(occurrence) | end)
+            await report(marker._grant, occurrence, attempt_fields(occurrence) | end)
         raise
     finally:
         if not is_ready:
             with contextlib.suppress(TenureError):  # The session continues to release them.
-                await (
-                    guard._conclude("terminated", 0, "release", {}) if guard else marker.release()
-                )
+                await (guard._abort_start(sys.exception()) if guard else Guards(held).release())
+
+
+async def _hold_marker(
+    claimer: Claimer, request: Request, occurrence: Occurrence, ends: int
+) -> Guard:
+    try:
+        marker = await _hold(claimer, replace(request, name=occurrence.marker, value=None), ends)
+    except TenureError as error:
+        if occurrence.schedule and _is_timed_out(error):
+            raise Skipped from error
+        raise
+    if not isinstance(marker, Guard):
+        done = Done(marker)
+        done.occurrence = occurrence.key
+        raise done
+    return marker
+
+
+def _is_timed_out(error: TenureError) -> bool:
+    return (refusal_of(error) or {}).get("code") == "still_held"
 
 
 # Returns the guard, or the refusal if a release has put the lease into a cooldown.

@@ -182,9 +182,15 @@ ANSWERS = {
     "report": "done",
     "jobs": "jobs",
     "schedule": "schedule",
+    "plan": "plan",
+    "may_start": "verdict",
+    "register_job": "done",
+    "report_attempt": "done",
 }
 #: Calls that change something.
-EFFECTS = frozenset(("claim", "acquire", "extend", "release", "transfer", "revoke", "report"))
+EFFECTS = frozenset(
+    "claim acquire extend release transfer revoke report report_attempt register_job".split()
+)
 #: Calls that a member keeps open, and that must be cancelled if they are no longer needed.
 STANDING = frozenset(("acquire", "wait", "watch"))
 

@@ -1,12 +1,13 @@
 """Reports the start and the outcome of a job, for `tenure jobs` and the dashboard.
 
-Reports are only for display, so their failure never changes the result of a call.
+A failed report never changes the result of a call. At worst, a schedule makes one more attempt.
 """
 
 import contextlib
 import logging
 import time
 
+from .call import DEADLINE_SECONDS
 from .channel import Channel
 from .clock import MS
 from .grant import Grant, refusal_of
@@ -14,6 +15,7 @@ from .mistakes import warn_once
 from .occurrence import Occurrence, Unit
 from .outcome import TenureError
 from .results import Fields
+from .version import PLANS_SINCE
 
 #: The first cluster version that keeps reports.
 REPORTS_SINCE = 6
@@ -31,15 +33,30 @@ def attempt_fields(occurrence: Occurrence) -> Fields:
     return fields | {"started_at_ms": time.time_ns() // MS}
 
 
-async def report(grant: Grant, fields: Fields) -> None:
+async def report(
+    grant: Grant, occurrence: Occurrence, fields: Fields, reason: str | None = None
+) -> None:
     """Sends a report under this grant of the job's lease or marker, within one request timeout."""
+    channel = grant.channel
+    body = grant.key.body(grant.belief.token) | fields
+    ends = channel.after(DEADLINE_SECONDS)
     try:
-        call = grant.channel.call("report", grant.key.body(grant.belief.token) | fields)
-        if (await call.link()).welcome.get("cluster_version_max", 0) >= REPORTS_SINCE:
+        call = channel.call("report", body, ends=ends)
+        link = await call.link()
+        if channel.links.version.number >= PLANS_SINCE:
+            attempt = {
+                "report": body,
+                "reason": reason,
+                "max_time_ms": occurrence.max_time_ms,
+                "attempts": occurrence.attempts,
+                "once_each": occurrence.is_once_each,
+            }
+            await channel.call("report_attempt", attempt, ends=ends).run()
+        elif link.welcome.get("cluster_version_max", 0) >= REPORTS_SINCE:
             await call.run()
     except TenureError as error:
         if (refusal_of(error) or {}).get("code") not in UNSUPPORTED:
-            message = "a report of the job %r failed, which affects only `tenure jobs`: %s"
+            message = "a report of the job %r failed, so `tenure jobs` may lack this attempt: %s"
             _log.warning(message, fields["name"], error)
 
 

@@ -1,36 +1,33 @@
 """One call of `session.schedule`. The cluster computes the occurrences.
 
-    ask the cluster ──┬─ one is due ──▶ once_for ──▶ the work runs ──┐
-        ▲             └─ none is due ──▶ sleep ──────────────────────┤
-        └────────────────────────────────────────────────────────────┘
-
-Each request repeats the last response's `after_ms`, so a call tries each occurrence once.
+ask the cluster ──┬─ one is due ──▶ once_for ──▶ the work runs ──┐
+    ▲             └─ none is due ──▶ sleep ──────────────────────┤
+    └────────────────────────────────────────────────────────────┘
 """
 
 import asyncio
 import contextlib
 import inspect
 import logging
-import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from .arguments import Duration, limit_seconds, margin_seconds, seconds
+from .arguments import Duration, limit_seconds, margin_seconds, retry_fields, seconds
 from .cancel import CancelScope
-from .clock import MS
+from .exits import ExitFilter, JobFailure
 from .guard import Guard
+from .job_guard import JobGuard
 from .jobs import Jobs
 from .leadership import is_permanent, retry
 from .occurrence import Occurrence
-from .once import check_version
+from .once_for import Skipped
 from .outcome import Done, Interrupted, LeaseLost, TenureError, Unavailable
+from .planner import Planner
 from .request import Request
 from .results import Fields
-from .version import SCHEDULES_SINCE
 
-#: Thousands of schedules that each read the clock every second would keep a small machine busy.
-SLEEP_STEP_SECONDS = 10.0
+Work = Callable[[Guard], Awaitable[object]]
 
 _log = logging.getLogger("tenure")
 
@@ -47,6 +44,10 @@ class Schedule:
         zone: str,
         catch_up: Duration | None,
         max_time: Duration | None,
+        attempts: int | None,
+        retry_after: Duration | None,
+        finish_within: Duration,
+        report_messages: bool,
         at_most_once: bool,
         holder: str | None,
         stop_margin: Duration | None,
@@ -60,73 +61,48 @@ class Schedule:
         ttl = request.ttl_ms / 1_000
         self._session = session
         self._channel = session._channel
-        self._turns = session._state.turns
+        self._state = session._state
         self._new_request = new_request
         self._name = request.name
         self._holder = holder
         self._at_most_once = at_most_once
         self._max_time = limit_seconds(max_time)
         self._margin = ttl / 5 if stop_margin is None else margin_seconds(stop_margin, ttl)
-        #: The fields of the next request, without `now_ms`.
-        self._body: Fields = {
-            "namespace": request.namespace,
-            "name": request.name,
-            "cron": cron,
-            "zone": zone,
-            "repeat": True,
-            "started_ms": time.time_ns() // MS,
-        }
-        if catch_up is not None:
-            self._body["catch_up_ms"] = round(seconds("catch_up", catch_up) * 1_000)
+        self._attempts = attempts
+        self._finish_within = seconds("finish_within", finish_within)
+        self._report_messages = report_messages
+        job = {"namespace": request.namespace, "name": request.name, "cron": cron, "zone": zone}
+        catch_up_ms = None if catch_up is None else round(seconds("catch_up", catch_up) * 1_000)
+        retries = retry_fields(attempts, retry_after, at_most_once)
+        self._planner = Planner(self._channel, job, catch_up_ms, retries)
+        #: The guard of the current run of the asyncio API.
+        self._running: JobGuard | None = None
 
-    async def run(self, work: Callable[[Guard], Awaitable[object]]) -> None:
+    async def run(self, work: Work) -> None:
         """The loop of the asyncio API."""
-        await self._turns.pace()
+        await self._state.turns.pace()
         caller = CancelScope()
-
-        async def call(guard: Guard) -> None:
-            started: object = work(guard)
-            if inspect.isawaitable(started):
-                await started
-            else:
-                # Its work is done. After an error, every other replica would repeat it.
-                _log.warning(
-                    "the job %r blocks the event loop, which extends its lease: "
-                    "pass tenure.in_thread(function), or use `async def`",
-                    self._name,
-                )
-
-        async def run_next() -> bool:
-            if (guard := await self.next_guard()) is None:
-                return False
-            try:
-                async with guard:
-                    await guard.run(call, guard)
-            except (Exception, asyncio.CancelledError) as error:
-                if isinstance(error, Exception) or not caller.is_ending():
-                    self.log_failure(guard, error)
-            return True
-
         # Each run has its own task. Some libraries implement a timeout by cancelling the current
         # task, and that must not end the schedule.
-        while await asyncio.create_task(run_next()):
+        while await self._await_run(asyncio.create_task(self._run_next(work, caller)), caller):
             if caller.is_ending():
                 raise asyncio.CancelledError
 
-    async def next_guard(self) -> Guard | None:
+    async def next_guard(self) -> JobGuard | None:
         """Waits until this process may run an occurrence. None once the session closes."""
         channel = self._channel
         with contextlib.suppress(Unavailable), self._session._taking(is_job=True):
             channel.check_usable()  # A forked child of the work must not continue the schedule.
             while (step := await retry(channel, self._poll)) is not None:
-                if isinstance(step, Guard):
+                if isinstance(step, JobGuard):
                     return step
-                with channel.waiting():
-                    await channel.sleep_until(channel.after(step), SLEEP_STEP_SECONDS)
+                await self._planner.sleep(step)
         return None
 
     def log_failure(self, guard: Guard, error: BaseException) -> None:
         """Reports the error of a run, which has no caller to raise it to."""
+        if isinstance(error, JobFailure):
+            error = error.__cause__ or error
         if not isinstance(error, LeaseLost) or error.lost.token != guard.token:
             message = "the job %r failed for %s: %r"
             _log.error(message, self._name, guard.occurrence, error, exc_info=error)
@@ -135,42 +111,98 @@ class Schedule:
         else:
             guard._grant.warn(error)
 
+    # Returns whether the session is still open.
+    async def _await_run(self, task: asyncio.Task[bool], caller: CancelScope) -> bool:
+        try:
+            return await (asyncio.shield(task) if self._finish_within else task)
+        except asyncio.CancelledError:
+            if not caller.is_ending():
+                return True
+            if self._running is None:
+                task.cancel()
+            else:
+                self._running._shut_down()
+            await task  # A second cancellation reaches the work at once.
+            raise
+
+    async def _run_next(self, work: Work, caller: CancelScope) -> bool:
+        if (guard := await self.next_guard()) is None:
+            return False
+        self._running = guard
+        try:
+            async with guard:
+                await self._run_work(work, guard, caller)
+        except (Exception, asyncio.CancelledError) as error:
+            if isinstance(error, Exception) or not caller.is_ending():
+                self.log_failure(guard, error)
+        finally:
+            self._running = None
+        return True
+
+    async def _run_work(self, work: Work, guard: Guard, caller: CancelScope) -> None:
+        run = CancelScope()
+        with ExitFilter(guard, is_stopping=lambda: run.is_ending() and caller.is_ending()):
+            try:
+                await guard.run(self._call, work, guard)
+                if run.is_ending() and not caller.is_ending():
+                    raise asyncio.CancelledError("the job has cancelled its own task")
+            finally:
+                # That is a failure. As an interruption, it would be repeated despite `attempts`.
+                while run.is_ending() and not caller.is_ending():
+                    run.task.uncancel()
+
+    async def _call(self, work: Work, guard: Guard) -> None:
+        started: object = work(guard)
+        if inspect.isawaitable(started):
+            await started
+        else:
+            # Its work is done. After an error, every other replica would repeat it.
+            _log.warning(
+                "the job %r blocks the event loop, which extends its lease: "
+                "pass tenure.in_thread(function), or use `async def`",
+                self._name,
+            )
+
     # Returns the guard of a due occurrence, or the seconds until the next poll.
-    async def _poll(self) -> Guard | float:
-        async with self._turns.take() as limit_turn:
-            response = await self._ask()
-            for warning in response.get("warnings", ()):
-                _log.warning("%s", warning)
-            self._body["after_ms"] = response["after_ms"]
+    async def _poll(self) -> JobGuard | float:
+        async with self._state.turns.take() as limit_turn:
+            response = await self._planner.next_plan()
             if not response.get("due"):
                 return float(response["wait_ms"] / 1_000)
             limit_turn()
             return await self._take(response) or 0.0
 
-    async def _ask(self) -> Fields:
-        with self._channel.waiting():
-            # This waits through an outage, so the wall clock is read after it.
-            await check_version(self._channel, None, SCHEDULES_SINCE, "a schedule")
-            return await self._channel.ask("schedule", **self._body, now_ms=time.time_ns() // MS)
+    async def _may_start(self, key: str) -> bool:
+        # After SIGTERM, the session stays open while the job of another schedule finishes.
+        termination = self._state.termination
+        if termination and termination.is_asked and self._state.is_finishing():
+            return False
+        return await self._planner.may_start(key)
 
     # None if the occurrence is done, or this process has given it up.
-    async def _take(self, response: Fields) -> Guard | None:
+    async def _take(self, response: Fields) -> JobGuard | None:
         due = response["due"]
         remember = response["remember_ms"] / 1_000
         occurrence = replace(
             Occurrence.of(self._name, due["key"], remember, self._at_most_once, False),
             schedule={"cron": response["cron"], "zone": response["zone"]},
+            max_time=self._max_time,
+            attempts=self._attempts,
+            finish_within=self._finish_within,
+            report_messages=self._report_messages,
+            may_start=self._may_start,
         )
         timeout = response["timeout_ms"] / 1_000
         try:
             guard = await self._session._take_occurrence(
-                self._new_request(), occurrence, self._holder, timeout, self._margin, self._max_time
+                self._new_request(), occurrence, self._holder, timeout, self._margin
             )
+        except (Done, Skipped):
+            return None
         except TenureError as error:
             if is_permanent(error):
                 raise
-            if not isinstance(error, Done):
-                _log.warning("the job %r has not started for %s: %s", self._name, due["key"], error)
+            _log.warning("the job %r has not started for %s: %s", self._name, due["key"], error)
             return None
         guard.scheduled_at = datetime.fromtimestamp(due["scheduled_at_ms"] / 1_000, UTC)
         return guard

@@ -1,5 +1,6 @@
 """A session with a cluster, and its public calls that take leases."""
 
+import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
@@ -216,6 +217,10 @@ class Session(Jobs):
         zone: str,
         catch_up: Duration | None = None,
         max_time: Duration | None = None,
+        attempts: int | None = None,
+        retry_after: Duration | None = None,
+        finish_within: Duration = 0,
+        report_messages: bool = False,
         at_most_once: bool = False,
         holder: str | None = None,
         ttl: Duration = TTL_SECONDS,
@@ -232,8 +237,14 @@ class Session(Jobs):
         default. The call logs a failed run or an outage, and continues. It raises the errors that
         waiting cannot cure, such as BadCall for a wrong expression or zone.
 
+        `attempts` limits the runs of an occurrence that fail or time out, in all processes together.
+        The pause between them starts at `retry_after` (default: 10 s), and doubles. The cluster
+        keeps the type of a run's error, and with `report_messages` the start of its message.
+        The work's own `sys.exit` ends only that run, and a code other than 0 is a failure.
+
         The session's close cancels the work, and makes the call return. SIGTERM and the
-        cancellation of this task also end the work first, but their exception passes through."""
+        cancellation of this task also end the work first, but their exception passes through.
+        With `finish_within`, a running job gets that long to finish before it is cancelled."""
         try:
             check_work("schedule", work)
             await Schedule(
@@ -243,11 +254,17 @@ class Session(Jobs):
                 zone=zone,
                 catch_up=catch_up,
                 max_time=max_time,
+                attempts=attempts,
+                retry_after=retry_after,
+                finish_within=finish_within,
+                report_messages=report_messages,
                 at_most_once=at_most_once,
                 holder=holder,
                 stop_margin=stop_margin,
             ).run(work)
-        except Exception as error:
+        except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
+            raise
+        except BaseException as error:
             # A service may never await this task, and would then run without its job unnoticed.
             _log.error("the schedule of the job %r has ended: %s", name, error)
             raise

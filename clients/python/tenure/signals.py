@@ -37,9 +37,18 @@ def is_clean_exit(error: BaseException | None) -> bool:
     """Whether this is `sys.exit(0)` or `sys.exit()`, and no signal has caused it."""
     if not isinstance(error, SystemExit) or error.code not in (None, 0):
         return False
-    return not any(map(_is_from_signal, chain(error)))
+    return not is_from_signal(error)
 
 
-def _is_from_signal(error: BaseException) -> bool:
-    frames = (frame for frame, _ in traceback.walk_tb(error.__traceback__))
+def is_from_signal(error: BaseException) -> bool:
+    """Whether a signal has caused an exception in the `chain` of this one."""
+    return any(map(_is_raised_by_handler, chain(error)))
+
+
+def _is_raised_by_handler(error: BaseException) -> bool:
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    # `gevent.signal_handler` passes no frame. The hub throws its exit into the main greenlet.
+    modules = (frame.f_globals.get("__name__") for frame in frames)
+    if isinstance(error, SystemExit) and "gevent.hub" in modules:
+        return True
     return isinstance(error, KeyboardInterrupt) or any(map(is_handler, frames))

@@ -41,11 +41,19 @@ class SigtermWatch:
             wrapper.watches += 1
             self._wrapper = wrapper
 
+    def has_arrived(self) -> bool:
+        """Whether the watched handler was called."""
+        return self._wrapper is not None and self._wrapper.was_called
+
+    def is_blind(self) -> bool:
+        """Whether the program has a handler that is not watched."""
+        return _program_handler() not in (None, self._wrapper)
+
     def may_have_arrived(self) -> bool:
         """Whether the program has handled a SIGTERM, or has a handler that is not watched."""
-        if self._wrapper is not None and self._wrapper.was_called:
+        if self.has_arrived():
             return True
-        if _program_handler() in (None, self._wrapper):
+        if not self.is_blind():
             return False
         warn_once(
             "the job's sys.exit(0) is no success, because the program's SIGTERM handler may have "

@@ -1,6 +1,6 @@
 """A session's state in one process and for one cluster, and how that state is closed.
 
-A close has three steps. The first two share one deadline.
+A close has three steps. The first two share one deadline. A job's `finish_within` prolongs step 1.
 
 1. It cancels the jobs, the terms and the calls of `guard.run`, and extends their leases meanwhile.
 2. It ends the belief of the `async with` blocks of other tasks, which it cannot cancel. Such a
@@ -36,7 +36,8 @@ JOB_POLL_SECONDS = 0.02
 
 
 class State:
-    """Any thread may call `running_jobs` and `discard`. The rest runs on the session's loop."""
+    """Any thread may call `running_jobs`, `is_finishing` and `discard`. The rest runs on the
+    session's loop."""
 
     def __init__(
         self, endpoints: list[str], tls: SSLContext | None, token: str | None, clock: Clock
@@ -72,13 +73,18 @@ class State:
         """The jobs for which a close by this task or thread must wait."""
         return [job for job in self._jobs.copy() if job._is_running(closer)]
 
+    def is_finishing(self) -> bool:
+        """Whether a shutdown waits for a job's `finish_within`, or for its cleanup after that."""
+        ends = [job._finish_by for job in self._jobs.copy() if job._finish_by is not None]
+        return any(self.channel.until(end + int(CLOSE_SECONDS * SECOND)) for end in ends)
+
     def stop_jobs(self) -> int:
         """Cancels the jobs, and starts no more. Returns `jobs_deadline`. Idempotent."""
         self.jobs_deadline = self.jobs_deadline or self.channel.after(CLOSE_SECONDS)
         for scope in self.job_takes:
             scope.cancel()
         for job in self._jobs.copy():
-            job._grant.stop_work("closed", "its session is closing")
+            job._shut_down("closed", "its session is closing")
         return self.jobs_deadline
 
     async def close(self) -> None:
@@ -87,7 +93,7 @@ class State:
             deadline = self.stop_jobs()
             self._stop_runs()
             await stop_all(tuple(self.leaderships))
-            while self._stop_runs() and self.channel.until(deadline):
+            while self._stop_runs() and (self.channel.until(deadline) or self.is_finishing()):
                 await timers.sleep(JOB_POLL_SECONDS)
             abandoned = self._abandon_used_grants()
             while any(map(_is_used, abandoned)) and self.channel.until(deadline):

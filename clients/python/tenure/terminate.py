@@ -24,7 +24,8 @@ EXIT_CODE = 128 + signal.SIGTERM
 _open: list["Termination"] = []
 _mask = threading.local()
 #: Called by the signal handler, in the main thread. Set while a session of `tenure.sync` is open.
-stop_threads: Callable[[], None] | None = None
+#: Returns whether the main thread must exit now.
+stop_threads: Callable[[], bool] | None = None
 
 
 class Termination:
@@ -35,14 +36,15 @@ class Termination:
         self._close = close
         self._loop = asyncio.get_running_loop()
         self._task = asyncio.current_task()
-        self._is_asked = False
+        #: Whether a SIGTERM has arrived.
+        self.is_asked = False
 
     def begin(self) -> None:
         """The session is open."""
         if threading.current_thread() is not threading.main_thread():
             return  # Only the main thread may set a handler.
         # During a shutdown, keep the default handler, so that a second SIGTERM ends the process.
-        if not any(one._is_asked for one in _open):
+        if not any(one.is_asked for one in _open):
             install()
         _open.append(self)
 
@@ -54,7 +56,7 @@ class Termination:
 
     def is_last(self) -> bool:
         """Whether this is the last session to close after a SIGTERM."""
-        return self._is_asked and not _open
+        return self.is_asked and not _open
 
     def is_running(self) -> bool:
         """Whether the session's event loop can still release anything."""
@@ -65,7 +67,7 @@ class Termination:
         self._loop.call_soon_threadsafe(self._cancel)
 
     def _cancel(self) -> None:
-        self._is_asked = True
+        self.is_asked = True
         if self._task is None or self._task.done():
             # Opened by a framework's start hook, for example.
             self._task = self._loop.create_task(self._leave())
@@ -99,8 +101,8 @@ def _on_signal(number: int, _frame: FrameType | None) -> None:
     for one in running:
         one.ask()
     if stop_threads is not None:
-        stop_threads()
-        if not running:
+        must_exit = stop_threads()
+        if must_exit and not running:
             raise SystemExit(EXIT_CODE)
     elif not running:
         signal.raise_signal(number)

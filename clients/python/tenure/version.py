@@ -14,8 +14,10 @@ from .results import Fields
 SCHEDULES_SINCE = 10
 #: The first cluster version with direct acquires, which can take a free lease in one log entry.
 DIRECT_SINCE = 11
+#: The first cluster version that decides when a job is tried, and keeps the reasons of failures.
+PLANS_SINCE = 12
 #: The newest cluster version that this client has a use for.
-NEWEST = DIRECT_SINCE
+NEWEST = PLANS_SINCE
 #: How often the session repeats `hello` below that version, and at version 0, in seconds.
 POLL_SECONDS = 30.0
 UNKNOWN_POLL_SECONDS = 1.0

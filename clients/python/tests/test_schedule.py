@@ -31,13 +31,9 @@ async def async_work(guard):
     finally:
         print(guard.is_held())
 
-async def leave(guard):
-    print(guard.is_held())
-    sys.exit(7)
-
 async def main():
     async with tenure.open() as session:
-        await session.schedule("job", leave if mode == "exit" else async_work, cron=cron, zone="UTC")
+        await session.schedule("job", async_work, cron=cron, zone="UTC")
 
 if mode == "sync":
     tenure.sync.connect().schedule("job", work, cron=cron, zone="UTC")
@@ -172,7 +168,7 @@ class Schedules(FreshServerTest):
 
         await self.seed()
         call = self.start(work)
-        await until(lambda: self.states() == ["terminated"])
+        await until(lambda: self.states() == ["failed"])
         await self.session.close()
         await call
 
@@ -198,12 +194,12 @@ class Schedules(FreshServerTest):
         await until(call.cancelled)
         self.assertEqual(self.states(), ["terminated"])
 
-    async def test_sigterm_and_exit_end_the_program(self) -> None:
+    async def test_sigterm_ends_the_program(self) -> None:
         await self.seed()
-        for mode, code in (("sync", 143), ("asyncio", 143), ("exit", 7)):
+        for mode in ("sync", "asyncio"):
             ran = run_program("-c", PROGRAM, mode, self.cron, TENURE_ENDPOINTS=self.server.address)
-            self.assertEqual(ran, (code, "True\n"), mode)
-        self.assertEqual(self.states(), ["terminated"] * 3)
+            self.assertEqual(ran, (143, "True\n"), mode)
+        self.assertEqual(self.states(), ["terminated"] * 2)
 
     async def test_blocking_schedule_outlasts_a_hung_run(self) -> None:
         times = []
@@ -247,6 +243,10 @@ class Schedules(FreshServerTest):
             ("zone", "Mars/Olympus", tenure.BadCall),
             ("zone", None, TypeError),
             ("max_time", 0, ValueError),
+            ("attempts", 0, ValueError),
+            ("attempts", True, TypeError),
+            ("retry_after", 5, ValueError),
+            ("finish_within", -1, ValueError),
             ("catch_up", "1h", TypeError),
             ("stop_margin", 60, ValueError),
         ):

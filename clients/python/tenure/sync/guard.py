@@ -76,7 +76,7 @@ class Holding:
 
         def interrupt() -> None:
             # In a shutdown, the work has received SystemExit, and its cleanup may finish.
-            if not shutdown.is_stopping():
+            if not shutdown.is_stopping(interruption.thread):
                 interruption.cancel()
 
         with self._block(interruption), inner._listening(stop), inner._working(interrupt):

@@ -121,6 +121,10 @@ class Runner:
         finally:
             self._mailboxes.discard(finished)
 
+    def is_caller_stopping(self) -> bool:
+        """Whether the current thread has been told to exit, or has closed the session."""
+        return shutdown.is_stopping() or self._closer is threading.current_thread()
+
     def wake_callers(self) -> None:
         """Lets each waiting thread notice a shutdown or a close now."""
         for mailbox in self._mailboxes.copy():
@@ -167,7 +171,7 @@ class Runner:
             leadership.stop()
         if is_working:
             return
-        while self._is_busy(closer) and native.monotonic() < deadline:
+        while self._is_busy(closer) and (native.monotonic() < deadline or self._is_finishing()):
             time.sleep(WAKE_SECONDS)
         with self._start_lock:
             self._is_closed = self.session._is_closed = True
@@ -189,6 +193,9 @@ class Runner:
     def _stop_jobs(self) -> None:
         for state in self.session._own_states():
             state.stop_jobs()
+
+    def _is_finishing(self) -> bool:
+        return any(state.is_finishing() for state in self.session._own_states())
 
     # The grants of the jobs for which a close by this thread must wait.
     def _job_grants(self, closer: threading.Thread) -> set[Grant]:

@@ -2,10 +2,11 @@
 
 import asyncio
 import contextlib
-import sys
+import functools
 from collections.abc import Callable
 
-from .. import guard, signals
+from .. import guard
+from ..exits import ExitFilter
 from ..outcome import Unavailable
 from ..schedule import Schedule
 from . import shutdown
@@ -20,20 +21,22 @@ def run_schedule(
     work: Callable[[Guard], object],
 ) -> None:
     """Returns when the session closes, or the work has swallowed the exit of a shutdown."""
-    outer_error = sys.exception()
     # Unavailable: the session is closed, or this process is a forked child of the work.
     with contextlib.suppress(Unavailable):
         while not shutdown.is_stopping():
             inner = runner.call(schedule.next_guard, discard=_discard, connects=False)
             if inner is None:
                 return
-            try:
-                with wrap(inner) as held:
-                    held.run(work, held)
-            except (Exception, asyncio.CancelledError) as error:
-                schedule.log_failure(inner, error)
-                if replaced := signals.exit_in(error, outer_error):
-                    raise replaced from None
+            exits = ExitFilter(inner, runner.is_caller_stopping)
+            shut_down = functools.partial(runner.soon, inner._shut_down)
+            with shutdown.sparing(shutdown.SparedJob(inner._finish_within, shut_down)):
+                try:
+                    with wrap(inner) as held, exits:
+                        held.run(work, held)
+                except (Exception, asyncio.CancelledError) as error:
+                    schedule.log_failure(inner, error)
+                    if replaced := exits.hidden_exit(error):
+                        raise replaced from None
 
 
 def _discard(unused: guard.Guard | None) -> None:

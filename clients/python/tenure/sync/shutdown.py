@@ -6,19 +6,25 @@
 
 Other threads could keep the program alive, although SIGTERM normally ends it at once. So a
 watchdog ends the process after GRACE_SECONDS. `terminate.py` says when the handler is installed.
+
+A thread that runs a job with `finish_within` is *spared*: it gets its SystemExit after that job.
 """
 
 import atexit
+import contextlib
 import os
 import threading
 import time
-from typing import Protocol
+from collections.abc import Callable, Iterator
+from typing import NamedTuple, Protocol
 
 from .. import native, system, terminate
 from .green import exit_exception
 from .interrupt import raise_in
 
 GRACE_SECONDS = 5.0
+#: How often the watchdog checks whether the spared jobs have ended, in seconds.
+POLL_SECONDS = 0.1
 
 
 class Closable(Protocol):
@@ -34,7 +40,16 @@ class Closable(Protocol):
         """Releases the leases that no other thread is using."""
 
 
+class SparedJob(NamedTuple):
+    """A running job that a shutdown waits for."""
+
+    finish_within: float
+    #: Cancels the job after that time. Safe in any thread and in a signal handler.
+    shut_down: Callable[[], None]
+
+
 _open: set[Closable] = set()
+_spared: dict[threading.Thread, SparedJob] = {}
 _is_stopping = False
 
 
@@ -54,14 +69,32 @@ def unregister(session: Closable) -> None:
         terminate.uninstall_if_unused()
 
 
-def is_stopping() -> bool:
-    """Whether the threads have been told to exit."""
-    return _is_stopping
+def is_stopping(thread: threading.Thread | None = None) -> bool:
+    """Whether a thread has been told to exit. The default is the current one."""
+    return _is_stopping and (thread or threading.current_thread()) not in _spared
+
+
+@contextlib.contextmanager
+def sparing(job: SparedJob) -> Iterator[None]:
+    """If the job has time to finish, postpones this thread's exit until the end of the block."""
+    if not job.finish_within:
+        yield
+        return
+    thread = threading.current_thread()
+    try:
+        _spared[thread] = job
+        if _is_stopping:
+            job.shut_down()
+        yield
+    finally:
+        _spared.pop(thread, None)
+    if _is_stopping:
+        raise exit_exception(thread)(terminate.EXIT_CODE)
 
 
 def exit_if_stopping() -> None:
     """Ends the calling thread during a shutdown. The main thread may continue its cleanup."""
-    if _is_stopping and threading.current_thread() is not threading.main_thread():
+    if is_stopping() and threading.current_thread() is not threading.main_thread():
         raise exit_exception(threading.current_thread())(terminate.EXIT_CODE)
 
 
@@ -69,19 +102,30 @@ def _stop_threads() -> None:
     global _is_stopping
     if not _is_stopping:
         _is_stopping = True
+        spared = _spared.copy()
+        for job in spared.values():
+            job.shut_down()
         busy = {thread for session in list(_open) for thread in session.busy_threads()}
-        for thread in busy - {threading.main_thread()}:
+        for thread in busy - {threading.main_thread(), *spared}:
             raise_in(thread, exit_exception(thread))
         for session in list(_open):
             session.wake_callers()
 
 
-def _on_sigterm() -> None:
+def _on_sigterm() -> bool:
     _stop_threads()
     if not threading.main_thread().is_alive():
         # The main thread only waits for the others, and would ignore SystemExit.
         _exit_after(0)
-    native.Thread("tenure-watchdog", lambda: _exit_after(GRACE_SECONDS))
+    native.Thread("tenure-watchdog", _run_watchdog)
+    return is_stopping(threading.main_thread())
+
+
+def _run_watchdog() -> None:
+    began = native.monotonic()
+    while any(native.monotonic() < began + job.finish_within for job in _spared.copy().values()):
+        time.sleep(POLL_SECONDS)
+    _exit_after(GRACE_SECONDS)
 
 
 def _exit_after(seconds: float) -> None:
@@ -100,3 +144,4 @@ def _close_all() -> None:
 
 atexit.register(_close_all)
 system.register_at_fork(after_in_child=_open.clear)
+system.register_at_fork(after_in_child=_spared.clear)

@@ -12,6 +12,7 @@ Modules:
     server   a real server for one test
     process  starts a temporary one
     shared   names the one in TENURE_TEST_SERVER
+    firing   runs a scheduled job now
     fakes    guards that need no server
 """
 
@@ -20,9 +21,10 @@ from collections.abc import Iterator
 
 from .. import access, tls
 from .fakes import FakeGuard, FakeGuards, FakeSyncGuard, FakeSyncGuards
+from .firing import FiredRun
 from .server import Server
 
-__all__ = ["FakeGuard", "FakeGuards", "FakeSyncGuard", "FakeSyncGuards", "Server"]
+__all__ = ["FakeGuard", "FakeGuards", "FakeSyncGuard", "FakeSyncGuards", "FiredRun", "Server"]
 
 if importlib.util.find_spec("pytest"):
     import pytest

@@ -1,5 +1,6 @@
 """Gives a test a real server, and lets it cause faults."""
 
+import asyncio
 import contextlib
 import http.client
 import json
@@ -8,11 +9,13 @@ import urllib.parse
 from typing import Self
 
 from .. import kit, sync
+from ..arguments import Duration, seconds
 from ..namespace import from_environment
 from ..outcome import TenureError, refusal
 from ..results import Fields
 from ..session import Session
 from . import shared
+from .firing import FiredRun, Firing
 from .process import PATIENCE_SECONDS, ServerProcess
 
 
@@ -22,7 +25,7 @@ class Server:
     each session that was created without endpoints.
 
     The binary is TENURE_BIN, or else that of the package `tenure-server`, or else `tenure` on the
-    PATH. The methods block only briefly, so async tests may call them too.
+    PATH. Except for `fire`, the methods block only briefly, so async tests may call them too.
 
     If TENURE_TEST_SERVER is set, this attaches to the server at that endpoint instead, and uses a
     new namespace there."""
@@ -75,6 +78,24 @@ class Server:
             )
         revoke = {"token": held["token"], "now": True, "why": "lost in a test"}
         self._request("POST", "/v1/revoke", lease | revoke)
+
+    def fire(
+        self, name: str, *, namespace: str | None = None, timeout: Duration = PATIENCE_SECONDS
+    ) -> FiredRun:
+        """Runs a scheduled job now, and returns how its first attempt has ended. It waits for the
+        program's call of `schedule`. Raises TimeoutError if all that takes more than `timeout`."""
+        if asyncio._get_running_loop() is not None:
+            raise RuntimeError("fire would block the event loop: use `await server.fire_async(…)`")
+        if self._process is not None and self._process.is_stopped:
+            raise RuntimeError(f"{name!r} was not fired: the server is stopped; call resume")
+        job = {"namespace": self.namespace if namespace is None else namespace, "name": name}
+        return Firing(self._request, job, seconds("timeout", timeout)).run()
+
+    async def fire_async(
+        self, name: str, *, namespace: str | None = None, timeout: Duration = PATIENCE_SECONDS
+    ) -> FiredRun:
+        """`fire` for async tests."""
+        return await asyncio.to_thread(self.fire, name, namespace=namespace, timeout=timeout)
 
     def stop(self) -> None:
         """Freezes the server, as in an outage. Connections stay open, and get no responses. Raises

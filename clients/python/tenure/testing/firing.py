@@ -1,0 +1,72 @@
+"""Requests a run of a scheduled job, and waits for its end."""
+
+import time
+import urllib.parse
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ..native import monotonic
+from ..outcome import Refused
+from ..results import Fields
+
+POLL_SECONDS = 0.05
+#: An attempt is `lost` from the end of its lease until its report, which gets this many seconds.
+REPORT_SECONDS = 3.0
+
+
+@dataclass(frozen=True)
+class FiredRun:
+    """The result of `Server.fire`."""
+
+    #: The occurrence's key, which the job saw as `guard.occurrence`.
+    key: str
+    #: `succeeded`, `failed`, `timed_out`, `terminated`, or `lost` if no end was reported.
+    state: str
+    #: Why it did not succeed, such as `ValueError`.
+    reason: str | None
+
+
+class Firing:
+    """One call of `Server.fire`. `job` has the fields `namespace` and `name`."""
+
+    def __init__(self, request: Callable[..., Fields], job: Fields, timeout: float) -> None:
+        self._request = request
+        self._job = job
+        self._timeout = timeout
+        self._ends = monotonic() + timeout
+
+    def run(self) -> FiredRun:
+        """Blocks until the first attempt has ended."""
+        key = self._request_run()
+        while (run := self._read(key)) is None or run.state == "running":
+            self._pause("still runs" if run else "was not started: check that its schedule runs")
+        report_due = min(self._ends, monotonic() + REPORT_SECONDS)
+        while run.state == "lost" and monotonic() < report_due:
+            time.sleep(POLL_SECONDS)
+            run = self._read(key) or run
+        return run
+
+    def _request_run(self) -> str:
+        while True:
+            try:
+                return str(self._request("POST", "/v1/jobs/run", self._job)["key"])
+            except Refused as refusal:
+                if refusal.code != "not_found":
+                    raise
+            self._pause("is not registered: call `schedule` in another task or thread")
+
+    def _read(self, key: str) -> FiredRun | None:
+        page = self._request("GET", f"/v1/jobs/records?{urllib.parse.urlencode(self._job)}")
+        for job in page["jobs"]:
+            for attempt in reversed(job["attempts"]):
+                if attempt["occurrence"] == key:
+                    return FiredRun(key, attempt["state"], job["reasons"].get(attempt["token"]))
+        return None
+
+    def _pause(self, problem: str) -> None:
+        if monotonic() >= self._ends:
+            raise TimeoutError(
+                f"after {self._timeout:g} s, the job {self._job['name']!r} in namespace "
+                f"{self._job['namespace']!r} {problem}"
+            )
+        time.sleep(POLL_SECONDS)
