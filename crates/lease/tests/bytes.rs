@@ -3,12 +3,14 @@
 
 use allocation_counter::measure;
 use lease::batches::{Batch, Command, Request};
+use lease::job_records::{AttemptDetails, JobChange};
 use lease::*;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, any, prop_oneof};
 use proptest::sample::Index;
 use proptest::test_runner::Config;
 use proptest::{option, proptest};
 
+use crate::job_records::with_record;
 use crate::keys::random::Random;
 use crate::keys::with_keys;
 use crate::snapshot_bytes::{apply, claimed, rich, sections, thaw, upgrade};
@@ -147,6 +149,41 @@ fn report() -> BoxedStrategy<Report> {
         .boxed()
 }
 
+fn details() -> BoxedStrategy<Box<AttemptDetails>> {
+    (
+        any::<u64>(),
+        option::of(text(Reason::parse)),
+        any::<Option<u64>>(),
+        any::<Option<u32>>(),
+        any::<[bool; 2]>(),
+    )
+        .prop_map(|(reported_at_ms, reason, max_time_ms, attempts_max, flags)| {
+            let mut details = Box::<AttemptDetails>::default();
+            details.reported_at_ms = reported_at_ms;
+            details.reason = reason;
+            details.max_time_ms = max_time_ms;
+            details.attempts_max = attempts_max;
+            details.is_once_each = flags[0];
+            details.is_respelled = flags[1];
+            details
+        })
+        .boxed()
+}
+
+fn job_change() -> BoxedStrategy<Box<JobChange>> {
+    prop_oneof![
+        (text(Name::parse), text(Name::parse), any::<bool>()).prop_map(|(cron, zone, is_respelled)| {
+            JobChange::Register { schedule: ScheduleText { cron, zone }, is_respelled }
+        }),
+        text(Reason::parse).prop_map(|by| JobChange::Pause { by }),
+        Just(JobChange::Resume),
+        (text(Name::parse), any::<u64>(), text(Reason::parse))
+            .prop_map(|(occurrence, scheduled_at_ms, by)| JobChange::Run { occurrence, scheduled_at_ms, by }),
+    ]
+    .prop_map(Box::new)
+    .boxed()
+}
+
 fn command() -> BoxedStrategy<Command> {
     let when = prop_oneof![Just(RevokeWhen::AtDeadline), Just(RevokeWhen::Now)];
     prop_oneof![
@@ -160,6 +197,16 @@ fn command() -> BoxedStrategy<Command> {
         }),
         (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
         (token(), report()).prop_map(|(token, report)| Command::Report { token, report }),
+        (token(), report(), details()).prop_map(|(token, report, details)| Command::ReportAttempt {
+            token,
+            report,
+            details
+        }),
+        (key(), any::<u64>(), job_change()).prop_map(|(key, at_ms, change)| Command::ChangeJob {
+            key,
+            at_ms,
+            change
+        }),
         key().prop_map(|key| Command::ForgetJob { key }),
         (text(Namespace::parse), token())
             .prop_map(|(namespace, last)| Command::Reclaim(Unused::Namespace { namespace, last })),
@@ -280,7 +327,7 @@ proptest! {
     fn mutated_snapshot_is_rejected_or_canonical(
         edits in proptest::collection::vec((any::<Index>(), any::<Index>(), prop_oneof![any::<u8>(), 0..12u8], 0..9u8), 1..4),
     ) {
-        let bad = edited(sections(&with_keys(rich())), &edits);
+        let bad = edited(sections(&with_keys(with_record(rich()))), &edits);
         let length = bad.iter().map(Vec::len).sum();
         if let Ok(table) = within_bounds(length, MEMORY_OF_SLOTS, || thaw(&bad)) {
             assert_eq!(table.check(), Ok(()));
@@ -329,7 +376,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
     assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 21), 25, "an unknown command");
+    assert_eq!(refused(25, 23), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 
@@ -339,7 +386,7 @@ fn encoded_alone(command: Command) -> Vec<u8> {
 
 #[test]
 fn format_version_rises_with_the_cluster_version() {
-    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3), (5, 4), (6, 5), (7, 6)] {
+    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3), (5, 4), (6, 5), (7, 6), (11, 10), (12, 11)] {
         for command in [upgrade(0, cluster_version), Command::Initialize { cluster_version }] {
             assert_eq!(encoded_alone(command.clone())[0], format);
             let mut table = Table::new(0);

@@ -8,6 +8,7 @@
 mod bytes;
 mod credentials;
 mod growth;
+mod job_records;
 mod jobs;
 mod keys;
 mod lineage;

@@ -5,12 +5,16 @@
 pub(crate) mod twin;
 
 use lease::batches::{Batch, Command, Request};
+use lease::job_records::{AttemptDetails, JobChange};
 use lease::*;
-use proptest::prelude::{BoxedStrategy, Just, Strategy, prop_oneof};
+use proptest::prelude::{BoxedStrategy, Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use proptest::test_runner::Config;
 use proptest_state_machine::{ReferenceStateMachine, StateMachineTest, prop_state_machine};
 use twin::Twin;
+
+use crate::job_records::{pause, request, schedule};
+use crate::snapshot_bytes::{claimed, name, upgrade};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -105,7 +109,7 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
             .prop_map(|(key, to, seq)| Command::GrantNext(GrantNext { key, to, seq: Seq(seq) })),
         1 => limit.prop_map(move |limit| Command::Set { version, changes: vec![limit] }),
         5 => (token.clone(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
-        3 => (token.clone(), report()).prop_map(|(token, report)| Command::Report { token, report }),
+        5 => job_command(token.clone().boxed(), key().boxed()),
         3 => (key(), token.clone())
             .prop_map(|(key, last)| Command::Reclaim(Unused::Namespace { namespace: key.namespace, last })),
         1 => key().prop_map(|key| Command::ForgetJob { key }),
@@ -142,13 +146,51 @@ fn value() -> impl Strategy<Value = Value> {
 fn report() -> impl Strategy<Value = Report> {
     let end =
         select(AttemptOutcome::KNOWN).prop_map(|outcome| AttemptEnd { outcome, ran_ms: 5, exit_code: None });
-    (0..3u64, proptest::option::of(end)).prop_map(|(started_at_ms, end)| Report {
-        occurrence: Name::parse("k").unwrap(),
+    (select(&["k", "l"]), 0..4u64, proptest::option::of(end)).prop_map(|(key, started_at_ms, end)| Report {
+        occurrence: Name::parse(key).unwrap(),
         started_at_ms,
-        schedule: (started_at_ms == 2).then(|| {
-            Box::new(ScheduleText { cron: Name::parse("c").unwrap(), zone: Name::parse("z").unwrap() })
-        }),
+        schedule: (started_at_ms >= 2).then(|| Box::new(schedule("c"))),
         end,
+    })
+}
+
+fn job_command(token: BoxedStrategy<Token>, key: BoxedStrategy<Key>) -> BoxedStrategy<Command> {
+    let details = any::<(u64, bool, bool)>().prop_map(|(reported_at_ms, is_once_each, is_respelled)| {
+        let mut details = Box::<AttemptDetails>::default();
+        details.reported_at_ms = reported_at_ms;
+        details.is_once_each = is_once_each;
+        details.is_respelled = is_respelled;
+        details
+    });
+    let register = (select(&["c", "d"]), any::<bool>())
+        .prop_map(|(text, is_respelled)| JobChange::Register { schedule: schedule(text), is_respelled });
+    let change = prop_oneof![1 => register, 3 => select(vec![pause("p"), JobChange::Resume, request("k")])];
+    prop_oneof![
+        (token.clone(), report()).prop_map(|(token, report)| Command::Report { token, report }),
+        (token, report(), details).prop_map(|(token, report, details)| Command::ReportAttempt {
+            token,
+            report,
+            details
+        }),
+        (key, 0..6u64, change.prop_map(Box::new)).prop_map(|(key, at_ms, change)| Command::ChangeJob {
+            key,
+            at_ms,
+            change
+        }),
+    ]
+    .boxed()
+}
+
+/// Commands for one job, around an upgrade. The mix of all commands rarely reports an attempt twice.
+fn life_of_a_job() -> impl Strategy<Value = Vec<Command>> {
+    let command = job_command((1..=8u64).prop_map(Token::from_u64).boxed(), Just(name("a")).boxed());
+    (proptest::collection::vec(command, 20..60), 0..20usize).prop_map(|(mut commands, upgrade_at)| {
+        commands.insert(upgrade_at, upgrade(1, JOB_RECORDS_SINCE));
+        let grants = (1..=8).flat_map(|number| {
+            let claim = Claim { seq: Seq(number), ..claimed("a", 10).claims()[0].clone() };
+            [Command::Claim(claim), Command::Release { token: Token::from_u64(number) }]
+        });
+        grants.chain([upgrade(0, JOB_RECORDS_SINCE - 1)]).chain(commands).collect()
     })
 }
 
@@ -315,11 +357,29 @@ fn compare(table: &Table, twin: &Twin) {
     let expected =
         twin.jobs.iter().map(|(key, attempts)| (key.clone(), attempts.values().rev().cloned().collect()));
     assert_eq!(jobs, expected.collect::<Vec<(Key, Vec<Attempt>)>>());
+    assert_eq!(twin.check_records(table), Ok(()));
 }
 
 fn listed(twin: &Twin) -> Vec<LeaseView> {
     let views = twin.leases.keys().filter_map(|key| twin.view(key));
     views.filter(|view| view.grant.is_some() || view.cooldown.is_some() || !view.pins.is_empty()).collect()
+}
+
+proptest::proptest! {
+    #![proptest_config(Config { cases: 100, failure_persistence: None, ..Config::default() })]
+
+    #[test]
+    fn job_record_matches_the_reference_model(commands in life_of_a_job()) {
+        let mut table = Table::new(0);
+        let mut twin = Twin::new();
+        for command in commands {
+            let batch = Batch::new(1, Time::ZERO, 0, vec![Request::new(None, command)]);
+            twin.apply(1, &batch);
+            step(&mut table, 1, &batch, &twin.last);
+            compare(&table, &twin);
+            assert_eq!(restored(&table).jobs(), table.jobs());
+        }
+    }
 }
 
 prop_state_machine! {

@@ -4,6 +4,7 @@
 use lease::batches::{Batch, Command, Request};
 use lease::*;
 
+use crate::job_records::with_record;
 use crate::jobs::attempt;
 use crate::keys::{exercise, with_keys};
 
@@ -99,7 +100,7 @@ pub(crate) fn thaw(sections: &[Vec<u8>]) -> Result<Table, DecodeError> {
 
 /// Replaces each byte of a snapshot, in turn, with each value that `damages` returns for it.
 fn damage(damages: fn(u8) -> Vec<u8>) {
-    let good = sections(&with_keys(with_jobs(rich())));
+    let good = sections(&with_keys(with_record(with_jobs(rich()))));
     assert_eq!(sections(&thaw(&good).unwrap()), good);
     for (section, at) in
         good.iter().enumerate().flat_map(|(n, bytes)| (0..bytes.len()).map(move |at| (n, at)))

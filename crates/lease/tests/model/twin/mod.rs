@@ -1,6 +1,7 @@
 //! The reference model: a second implementation of the lease rules, with plain maps and full scans
 //! instead of indexes.
 
+mod job_records;
 mod jobs;
 pub(crate) mod keys;
 pub(crate) mod keyspace;
@@ -27,6 +28,8 @@ pub(crate) struct Twin {
     pub(crate) history: Vec<(Key, End)>,
     /// Every attempt of each job. The model's runs are too short to reach a limit.
     pub(crate) jobs: BTreeMap<Key, BTreeMap<Token, Attempt>>,
+    /// Has the same keys as `jobs`.
+    records: BTreeMap<Key, job_records::Record>,
     /// The lowest revision of any keyspace. Zero until the cluster version supports keys.
     pub(crate) floor: i64,
     /// Above the revisions of all reclaimed keyspaces.
@@ -281,7 +284,9 @@ impl Twin {
             Command::ClaimAll(all) => self.claim_all(all.claims()),
             Command::ExtendWithValue { token, ttl, value } => self.extend_with_value(*token, *ttl, value),
             Command::ReleaseWithCooldown { token, cooldown } => self.release_with_cooldown(*token, *cooldown),
-            Command::Report { token, report } => self.report(*token, report),
+            Command::Report { token, report } => self.report(*token, report, None),
+            Command::ReportAttempt { token, report, details } => self.report(*token, report, Some(details)),
+            Command::ChangeJob { key, at_ms, change } => self.change_job(key, *at_ms, change),
             Command::ForgetJob { key } => self.forget_job(key),
             Command::EndCooldown { token } => self.end_cooldown(*token),
             Command::Reclaim(unused) => self.reclaim(unused),

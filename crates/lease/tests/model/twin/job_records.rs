@@ -1,0 +1,174 @@
+//! The reference model's rules of cluster version 12. It keeps every report, and counts them again
+//! for each question.
+
+use std::collections::BTreeMap;
+
+use lease::AttemptOutcome::{Failed, TimedOut};
+use lease::job_records::{AttemptDetails, JobChange, JobRecord};
+use lease::*;
+
+use super::Twin;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Record {
+    /// In the order of their arrival, without repeats.
+    reports: Vec<Attempt>,
+    fields: Fields,
+}
+
+/// The fields of a [`JobRecord`] besides its summaries. Only the crate can construct its own types.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Fields {
+    schedule: Option<ScheduleText>,
+    since_ms: Option<u64>,
+    registered_at_ms: Option<u64>,
+    /// The principal, start and end of each pause, oldest first.
+    pauses: Vec<(Reason, u64, Option<u64>)>,
+    /// The request, its time, and the attempts and failures before it.
+    request: Option<(JobChange, u64, [u32; 2])>,
+    details: BTreeMap<Token, AttemptDetails>,
+}
+
+impl Fields {
+    fn of(record: &JobRecord) -> Fields {
+        let registration = record.registration.as_ref();
+        Fields {
+            schedule: registration.map(|it| it.schedule.clone()),
+            since_ms: registration.map(|it| it.since_ms),
+            registered_at_ms: registration.and_then(|it| it.registered_at_ms),
+            pauses: record.pauses.iter().rev().map(|it| (it.by.clone(), it.at_ms, it.until_ms)).collect(),
+            request: record.request.clone().map(|it| {
+                let run = JobChange::Run {
+                    occurrence: it.occurrence,
+                    scheduled_at_ms: it.scheduled_at_ms,
+                    by: it.by,
+                };
+                (run, it.at_ms, [it.attempts_before, it.failures_before])
+            }),
+            details: record.details.clone(),
+        }
+    }
+
+    fn set_schedule(&mut self, schedule: &ScheduleText, at_ms: u64, is_respelled: bool) {
+        if self.schedule.as_ref() != Some(schedule) && !is_respelled {
+            self.remove_schedule();
+        }
+        self.schedule = Some(schedule.clone());
+        self.since_ms = Some(self.since_ms.unwrap_or(at_ms).min(at_ms));
+    }
+
+    fn remove_schedule(&mut self) {
+        self.schedule = None;
+        self.since_ms = None;
+        self.registered_at_ms = None;
+    }
+}
+
+impl Record {
+    pub(super) fn report(&mut self, attempt: &Attempt, details: Option<&AttemptDetails>) {
+        let report = &attempt.report;
+        let mut earlier = self.reports.iter().filter(|it| it.token == attempt.token);
+        if earlier.any(|it| it.report.end.is_some() || report.end.is_none()) {
+            return;
+        }
+        let details = details.cloned().unwrap_or_else(|| AttemptDetails::guess(report));
+        if self.reports.iter().all(|it| it.token < attempt.token) {
+            if let Some(schedule) = &report.schedule {
+                self.fields.set_schedule(schedule, report.started_at_ms, details.is_respelled);
+            } else if details.is_once_each {
+                self.fields.remove_schedule();
+            }
+        }
+        self.fields.details.insert(attempt.token, details);
+        self.reports.push(attempt.clone());
+    }
+
+    fn change(&mut self, change: &JobChange, at_ms: u64) {
+        let is_paused = self.fields.pauses.iter().any(|(_, _, until_ms)| until_ms.is_none());
+        match change {
+            JobChange::Register { schedule, is_respelled } => {
+                self.fields.set_schedule(schedule, at_ms, *is_respelled);
+                self.fields.registered_at_ms = Some(at_ms);
+            }
+            JobChange::Pause { by } if !is_paused => {
+                self.fields.request = None;
+                self.fields.pauses.push((by.clone(), at_ms, None));
+                if self.fields.pauses.len() > 8 {
+                    let (_, _, until_ms) = self.fields.pauses.remove(0);
+                    self.fields.since_ms = self.fields.since_ms.map(|it| it.max(until_ms.unwrap()));
+                }
+            }
+            JobChange::Resume if is_paused => self.fields.pauses.last_mut().unwrap().2 = Some(at_ms),
+            JobChange::Run { occurrence, .. } if !is_paused => {
+                self.fields.request = Some((change.clone(), at_ms, self.counts(occurrence)));
+            }
+            _ => {}
+        }
+    }
+
+    /// The reports of an occurrence, without the waits that timed out.
+    fn runs(&self, key: &Name) -> Vec<&Attempt> {
+        self.reports
+            .iter()
+            .filter(|it| it.report.occurrence == *key && !it.report.is_under_marker())
+            .collect()
+    }
+
+    /// The attempts and the failures of an occurrence.
+    fn counts(&self, key: &Name) -> [u32; 2] {
+        let mut attempts = 0;
+        let mut failures = 0;
+        for run in self.runs(key) {
+            let is_first = self.reports.iter().find(|it| it.token == run.token) == Some(run);
+            attempts += u32::from(is_first || attempts == 0);
+            failures += u32::from(run.report.end.is_some_and(|end| matches!(end.outcome, Failed | TimedOut)));
+        }
+        [attempts, failures]
+    }
+
+    fn matches(&self, record: &JobRecord) -> bool {
+        let mut keys = Vec::new();
+        for key in self.reports.iter().rev().map(|it| &it.report.occurrence) {
+            if !keys.contains(&key) {
+                keys.push(key);
+            }
+        }
+        let expected = keys.into_iter().map(|key| {
+            let runs = self.runs(key);
+            let first = self.reports.iter().find(|it| it.report.occurrence == *key).unwrap();
+            let last = runs.iter().copied().max_by_key(|it| it.token).unwrap_or(first);
+            (self.counts(key), runs.iter().any(|it| it.has_succeeded()), last)
+        });
+        let summaries =
+            record.occurrences.iter().map(|it| ([it.attempts, it.failures], it.has_succeeded, &it.last));
+        summaries.eq(expected) && Fields::of(record) == self.fields
+    }
+}
+
+impl Twin {
+    pub(super) fn change_job(
+        &mut self,
+        key: &Key,
+        at_ms: u64,
+        change: &JobChange,
+    ) -> Result<Outcome, Refusal> {
+        self.require(12)?;
+        if self.jobs.contains_key(key) || matches!(change, JobChange::Register { .. }) {
+            self.jobs.entry(key.clone()).or_default();
+            self.records.entry(key.clone()).or_default().change(change, at_ms);
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Compares the jobs' records, except those that have outgrown the limit on attempts.
+    pub(crate) fn check_records(&self, table: &Table) -> Result<(), String> {
+        for (key, expected) in self.records.iter().filter(|(key, _)| self.jobs[key].len() <= JOB_ATTEMPTS_MAX)
+        {
+            let record = table.jobs().get(&key.namespace, key.name.as_str()).map(|job| job.record());
+            if !record.as_ref().is_some_and(|record| expected.matches(record)) {
+                return Err(format!("{key:?} has the record {record:?}, but the model has {expected:?}"));
+            }
+        }
+        Ok(())
+    }
+}
