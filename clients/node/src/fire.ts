@@ -35,11 +35,14 @@ export async function fire(session: Session, name: string, timeoutMs: number): P
     await pause("is not registered: call schedule, or give the program's namespace to fire");
   const path = withQuery("/v1/jobs/records", { namespace, name });
   for (;;) {
+    const marker = await session.get(`${name}/for/${key}`, signal);
     const [job] = (await session.read<Schemas["JobRecordPage"]>(path, signal)).jobs;
     // The newest attempt comes first, and can already be a retry.
     const attempt = job?.attempts.findLast(({ occurrence }) => occurrence === key);
+    // After `lose`, an attempt is `lost` until its job has stopped and reported.
+    const isRunning = attempt?.state === "running" || (attempt?.state === "lost" && marker.held);
     if (!attempt) await pause(`has not started ${key}: check that its scheduler runs, and is idle`);
-    else if (attempt.state === "running") await pause(`still runs ${key}: raise timeoutMs`);
+    else if (isRunning) await pause(`still runs ${key}: raise timeoutMs`);
     else return { key, state: attempt.state, reason: job?.reasons[String(attempt.token)] };
   }
 }

@@ -214,8 +214,9 @@ export class JobRun {
   /** Leaves the occurrence to the next caller. A failed release continues in the background. */
   async #endAsOpen(ending: Ending): Promise<void> {
     const { marker, keeper } = this;
-    if (ending.outcome !== "terminated" && keeper.claimant.session.cluster.hasJobRecords) {
-      // The cluster must count the failure before the next waiter asks whether it may start.
+    // The cluster must know of a failure or a revoke before it lets another replica start.
+    const reportsFirst = ending.outcome !== "terminated" || ending.reason === "revoked";
+    if (reportsFirst && keeper.claimant.session.cluster.hasJobRecords) {
       marker.releasesOnLoss = true;
       await this.#reportEnd(ending);
       await Promise.allSettled([marker.giveUp(), keeper.giveUp()]);
