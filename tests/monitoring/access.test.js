@@ -93,7 +93,24 @@ describe("access", () => {
     const run = { namespace: "shop", holder: "mysql/0", startedAt: Date.now(), state: "failed" };
     await runJob(member, "mysql/dump", run);
     await page.goto(`${member.url}/#/lease?name=mysql/dump`);
-    await shows(column(card(page, "Runs"), "Outcome"), ["failed, exit 3"]);
+    await shows(column(card(page, "Occurrences"), "Outcome"), ["failed, exit 3"]);
+  });
+
+  it("lets an app-admin pause only its own job, and shows a reader who did", async () => {
+    const run = { namespace: "post", holder: "a", startedAt: Date.now(), state: "failed" };
+    const admin = await member.createToken("mail", "app-admin", "--namespace", "post");
+    const outcomes = { "mail/digest": /The job was paused/, foreign: /Not done/ };
+    for (const [name, outcome] of Object.entries(outcomes)) {
+      await runJob(member, name, { ...run, daily: true });
+      const page = await open(member, `lease?name=${name}`, admin);
+      await click(page, "Pause");
+      await click(page.getByRole("dialog"), "Pause");
+      await shows(page.locator(".banner"), outcome);
+    }
+    const reader = await member.createToken("tom", "reader", "--namespace", "post");
+    const page = await open(member, "lease?name=mail/digest", reader);
+    await shows(card(page, "Job"), /Paused by mail on /);
+    await shows(page.locator("button"), ["Sign out"]);
   });
 
   it("shows an app only its own leases, queues and jobs", async () => {

@@ -93,7 +93,7 @@ describe("from the overview, two clicks show", () => {
       await assertAccessible(page);
       await follow(page, "backup");
       await shows(
-        column(card(page, "Runs"), "Outcome"),
+        column(card(page, "Occurrences"), "Outcome"),
         /^succeeded\nsucceeded\nlost\nsucceeded\n/,
       );
     }));

@@ -96,14 +96,14 @@ describe("a realistic fleet", () => {
 
   it("lists leaders, schedules and missed runs, and breaks no name inside a word", async () => {
     const { member } = await startFleet();
-    const missed = [0, 1, 2].map((days) => minuteOf(LAST_DUE - days * DAY_MS)).join("");
+    const missed = [0, 1, 2].map((days) => `${minuteOf(LAST_DUE - days * DAY_MS)}missed`);
     const views = {
       overview: /Show 16 elections/,
       leases: /recommendations\/leader.*shards\/200 leases/,
       "leases?state=leaders": /32 waiters in 16 elections/,
       "leases?state=contended": /4 waiters in 2 queues/,
-      jobs: /warehouse\/backup3 overdue 0 \d+ \* \* \* UTCin 2\d h/,
-      "lease?name=warehouse/backup": new RegExp(`Missed${missed}Occurrence`),
+      jobs: /warehouse\/backup3 overdue0 \d+ \* \* \* UTCin 2\d h/,
+      "lease?name=warehouse/backup": new RegExp(missed.join("Run again")),
     };
     for (const [route, expected] of Object.entries(views)) {
       const page = await open(member, route);
@@ -128,7 +128,7 @@ describe("a realistic fleet", () => {
     await click(page, "Show 2 more");
     await shows(problems(page).getByRole("link"), [...numbered("hung-", 5), "late"]);
     await follow(page, "late");
-    await shows(column(card(page, "Runs"), "Outcome"), ["wait timed out"]);
+    await shows(column(card(page, "Occurrences"), "Outcome"), ["wait timed out"]);
     await shows(fact(page, "Last success"), ["never"]);
   });
 });

@@ -183,6 +183,7 @@ describe("leases", () => {
     for (const text of texts) {
       await names(page).getByText(text).click();
       await shows(page.getByRole("heading", { level: 1 }), [text]);
+      await page.getByText("Lease, pins and history").click();
       await shows(fact(page, "Value"), [text]);
       await shows(column(page.getByRole("main"), "Reason"), [text, `revoked ${text}`]);
       if (text.length === 256) {

@@ -13,7 +13,8 @@ import {
   shutDown,
 } from "./support/browser.js";
 import { startCluster } from "./support/cluster.js";
-import { addFleet, addProblems } from "./support/fleet.js";
+import { LAST_DUE, addFleet, addProblems, runDaily } from "./support/fleet.js";
+import { DAY_MS, runJob } from "./support/scene.js";
 import { eventually } from "./support/system.js";
 
 /** Long enough to fill the charts. */
@@ -81,10 +82,19 @@ await page.screenshot({ path: "docs/images/dashboard-readme.png", fullPage: true
 await page.setViewportSize(PHONE);
 await page.screenshot({ path: "docs/images/dashboard-phone.png" });
 
+await runDaily(member, "mail/digest", ["succeeded", "succeeded"], LAST_DUE - 3 * DAY_MS);
+await runDaily(member, "mail/digest", ["succeeded"], LAST_DUE - DAY_MS);
+for (const holder of ["mail-7d9f8b6c5-x2k4q", "mail-7d9f8b6c5-m8zpt"]) {
+  const run = { holder, startedAt: LAST_DUE, state: "failed", daily: true };
+  await runJob(member, "mail/digest", run, { attempts: 2, reason: "ConnectionError" });
+}
 await page.setViewportSize({ ...DESKTOP, height: 400 });
 await follow(page, "Jobs");
 await card(page, "Last runs").waitFor();
 await save(page, "jobs");
+await follow(page, "mail/digest");
+await card(page, "Occurrences").waitFor();
+await save(page, "job");
 
 await page.goto(`${member.url}/#/leases?namespace=default`);
 await card(page, "Current leases").waitFor();

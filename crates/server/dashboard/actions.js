@@ -134,7 +134,7 @@ function failure(error) {
   return hasCode(error, "unknown", "unreachable")
     ? banner(
         "warning",
-        "No response arrived, so this may have been done. Check the lease before you retry.",
+        "No response arrived, so this may have been done. Check this page before you retry.",
       )
     : banner("bad", `Not done: ${errorMessage(error)}`);
 }

@@ -1,11 +1,11 @@
-// The overview's first card: overdue and failing jobs, full pools, and blocked locks.
+// The overview's first card: overdue, hung and failing jobs, full pools, and blocked locks.
 
 /** @import { Contention, JobPage } from "./types.js" */
 import { html, render } from "./dom.js";
 import { count } from "./format.js";
 import { jobItem, queueItem } from "./items.js";
 import { isBlocked } from "./queues.js";
-import { isFailing, isOverdue } from "./runs.js";
+import { hasHitLimit, isFailing, isOverdue } from "./runs.js";
 import { button, card, loading, note } from "./widgets.js";
 
 /** Each kind of problem has its own limit, so that it cannot hide another kind. */
@@ -23,11 +23,13 @@ export function attentionCard() {
     const { jobs, now_ms: now } = page ?? { jobs: [], now_ms: 0 };
     const { queues, total, truncated } = contention ?? { queues: [], total: 0 };
     const blocked = queues.filter(isBlocked);
+    const notOverdue = jobs.filter((job) => !isOverdue(job));
     const kinds = [
       jobs.filter(isOverdue),
+      notOverdue.filter(hasHitLimit),
       blocked.filter(({ slots }) => slots),
       blocked.filter(({ slots }) => !slots),
-      jobs.filter((job) => isFailing(job) && !isOverdue(job)),
+      notOverdue.filter((job) => isFailing(job) && !hasHitLimit(job)),
     ];
     const items = kinds.flatMap((kind) =>
       kind.slice(0, limit).map((it) => ("attempts" in it ? jobItem(it, now) : queueItem(it))),

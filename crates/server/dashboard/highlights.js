@@ -15,7 +15,7 @@ import { readQueues } from "./listing.js";
 import { SearchPace } from "./pace.js";
 import { NO_QUEUES, QUEUE_LISTS } from "./queues.js";
 import { address } from "./route.js";
-import { isFailing, isOverdue, keepsReports, readAllJobs, upgradeNote } from "./runs.js";
+import * as runs from "./runs.js";
 import { stateBadges } from "./state.js";
 import { NO_ANSWER, card, loading, note } from "./widgets.js";
 
@@ -49,7 +49,8 @@ function queueList(contention, state) {
 function jobList(page) {
   if (!page?.jobs.length) return [page ? noJobsNote() : note(NO_ANSWER)];
   const { jobs, now_ms: now } = page;
-  const ordered = new Set([...jobs.filter(isOverdue), ...jobs.filter(isFailing), ...jobs]);
+  const problems = [runs.isOverdue, runs.hasHitLimit, runs.isFailing, runs.isPaused];
+  const ordered = new Set([...problems.flatMap((hasProblem) => jobs.filter(hasProblem)), ...jobs]);
   const items = [...ordered].slice(0, ITEMS).map((job) => jobItem(job, now));
   return shortList(items, address("jobs"), `Show ${plural(jobs.length, "job")}`);
 }
@@ -89,14 +90,14 @@ export function highlights(api, status) {
       for (const content of [waits, leaders, jobs]) render(content, noLeaderNote());
       return attention.draw(undefined, undefined);
     }
-    const page = await readAllJobs(api);
-    const needsUpgrade = !page && !(await keepsReports(api));
+    const page = await runs.readAllJobs(api);
+    const needsUpgrade = !page && !(await runs.keepsReports(api));
     const contention = await readQueues(api, { namespace: "", prefix: "" });
     if (signal.aborted) return;
     attention.draw(contention, page);
     render(waits, ...queueList(contention, "contended"));
     render(leaders, ...queueList(contention, "leaders"));
-    render(jobs, ...(needsUpgrade ? [upgradeNote()] : jobList(page)));
+    render(jobs, ...(needsUpgrade ? [runs.upgradeNote()] : jobList(page)));
   }
 
   /** @param {AbortSignal} signal */

@@ -7,7 +7,7 @@ import { idOf } from "./names.js";
 import { occupancy } from "./pool.js";
 import { isContended, waiterBadges, waiterName, waitingTime } from "./queues.js";
 import { leaseLink } from "./route.js";
-import { jobStatus, lastSuccess, nextRun, scheduleOf } from "./runs.js";
+import { jobStatus, lastSuccess, nextRun, reasonOf, scheduleOf, statusAttempt } from "./runs.js";
 import { note, userText } from "./widgets.js";
 
 /**
@@ -41,5 +41,7 @@ export function queueItem(queue) {
  */
 export function jobItem(job, now) {
   const next = job.schedule ? [` · Next run ${nextRun(job, now)} · `, scheduleOf(job)] : [];
-  return item(job, jobStatus(job), `Last success: ${lastSuccess(job, now)}`, ...next);
+  const reason = reasonOf(job, statusAttempt(job));
+  const why = reason ? [reason, " · "] : [];
+  return item(job, jobStatus(job), ...why, `Last success: ${lastSuccess(job, now)}`, ...next);
 }

@@ -1,4 +1,4 @@
-// The list of jobs, each with its last run. A job's name leads to its lease, which has all runs.
+// The list of jobs, each with its last run and its recent occurrences.
 
 /** @import { Context, Job, JobPage, View } from "./types.js" */
 import { html, render } from "./dom.js";
@@ -9,7 +9,7 @@ import { pager, table } from "./table.js";
 import { card, field, heading, loading, note, searchInput, userText } from "./widgets.js";
 
 const PAGE_JOBS = 50;
-const RECENT_RUNS = 7;
+const RECENT_OCCURRENCES = 7;
 
 export function noJobsNote() {
   const [cron, once] = ["--cron", "--once-for"].map((flag) => html("code", {}, flag));
@@ -43,7 +43,7 @@ function jobsTable({ jobs, now_ms: now }) {
       phone: "labelled",
       cell: (job) => runs.lastSuccess(job, now),
     },
-    { title: "Recent runs", numeric: true, phone: "hidden", cell: runs.recentRuns },
+    { title: "Occurrences", numeric: true, phone: "wide", cell: runs.recentOccurrences },
   ]);
 }
 
@@ -68,9 +68,9 @@ export function jobsView({ api, identity, restart }, parameters) {
   /** @param {AbortSignal} signal */
   async function refresh(signal) {
     if (!(await runs.keepsReports(api))) return render(results, runs.upgradeNote());
-    const range = { after: pages.at(-1), limit: PAGE_JOBS, attempts: RECENT_RUNS };
+    const range = { after: pages.at(-1), limit: PAGE_JOBS, attempts: RECENT_OCCURRENCES };
     /** @type {JobPage} */
-    const page = await api.get("v1/jobs", { namespace, prefix, ...range });
+    const page = await api.get("v1/jobs/records", { namespace, prefix, ...range });
     if (signal.aborted) return;
     const empty = prefix ? note("No jobs found.") : noJobsNote();
     const content = page.jobs.length > 0 ? jobsTable(page) : empty;

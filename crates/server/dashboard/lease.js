@@ -1,5 +1,5 @@
-// One name: its lease with the grant, queue, pins and history, and the actions on it. If a pool or
-// a job has that name, the page also shows its slots or runs.
+// One name: its lease with the grant, queue, pins and history, and the actions on it. If a pool has
+// that name, the page also shows its slots. If a job has it, the lease is folded away below the job.
 
 /** @import { Action } from "./actions.js" */
 /** @import { Child } from "./dom.js" */
@@ -8,10 +8,12 @@ import { confirmAction, endCooldown, pin, revoke, transfer, unpin } from "./acti
 import { html, render } from "./dom.js";
 import { dateAndTime, duration } from "./format.js";
 import { endSummary, historyTable } from "./history.js";
+import { JOB_ACTIONS_VERSION } from "./job-actions.js";
+import { jobButtons, jobCards } from "./job.js";
 import { poolSummary, readPool, slotsCard } from "./pool.js";
 import { queueCard } from "./queues.js";
 import { holderLink } from "./route.js";
-import { readJobs, runsCard } from "./runs.js";
+import { readJobs } from "./runs.js";
 import { staleWarning, stateBadges, timeLeft } from "./state.js";
 import { table } from "./table.js";
 import { timelineCard } from "./timeline.js";
@@ -126,6 +128,35 @@ function historyCard(history) {
 }
 
 /**
+ * @param {Lease} lease
+ * @param {Queue | undefined} queue
+ * @param {string} pinOwner
+ * @param {(action: Action) => void} offer
+ */
+function leaseButtons({ held, cooldown, last_end }, queue, pinOwner, offer) {
+  const waiters = queue?.waiters.map(({ holder }) => holder) ?? [];
+  return [
+    button("Pin", () => offer(pin(pinOwner))),
+    button("Transfer", held !== undefined && (() => offer(transfer(held, waiters)))),
+    button("Revoke", held !== undefined && (() => offer(revoke(held)))),
+    cooldown && last_end && button("End cooldown", () => offer(endCooldown(last_end))),
+  ];
+}
+
+/**
+ * The lease of a job. Its state stays visible, because a pin or another holder can block the job.
+ * @param {Lease} lease
+ * @param {Child[]} actions
+ * @param {Child[]} cards
+ * @param {boolean | undefined} open
+ */
+function foldedLease(lease, actions, cards, open) {
+  const summary = html("summary", {}, "Lease, pins and history ", stateBadges(lease));
+  const buttons = html("div", { class: "buttons" }, ...actions);
+  return html("details", { open }, summary, html("div", { class: "stack" }, buttons, ...cards));
+}
+
+/**
  * Rejects `.` and `..`. The browser resolves them, so a link could make the page call another path.
  * @param {string} text
  */
@@ -172,24 +203,16 @@ export function leaseView(context, key) {
           readJobs(api, { ...key }),
         ]);
     const pool = await readPool(context, lease, queue);
+    const job = reports?.jobs[0];
+    const mayActOnJob = mayAct && job !== undefined && (await api.hasVersion(JOB_ACTIONS_VERSION));
     if (signal.aborted) return;
 
     const { held, cooldown, last_end } = lease;
-    const waiters = queue?.waiters.map(({ holder }) => holder) ?? [];
     // The lease with a pool's name is unrelated to the pool, and usually was never used.
-    const isPoolOnly = pool && !(held || cooldown || last_end || lease.pins || queue?.total);
-    if (isPoolOnly) render(buttons);
-    else if (mayAct) {
-      render(
-        buttons,
-        button("Pin", () => offer(pin(pinOwner))),
-        button("Transfer", held !== undefined && (() => offer(transfer(held, waiters)))),
-        button("Revoke", held !== undefined && (() => offer(revoke(held)))),
-        cooldown && last_end && button("End cooldown", () => offer(endCooldown(last_end))),
-      );
-    }
-    const leaseCards = [
-      reports?.jobs[0] && runsCard(reports.jobs[0], reports.now_ms),
+    const isPoolOnly = pool && !(job || held || cooldown || last_end || lease.pins || queue?.total);
+    let actions = mayAct && !isPoolOnly ? leaseButtons(lease, queue, pinOwner, offer) : [];
+    /** @type {Child[]} */
+    let cards = [
       grantCard(lease, queue, showHolder),
       lease.keys && keysCard(lease.keys),
       html(
@@ -201,6 +224,12 @@ export function leaseView(context, key) {
       timelineCard(lease, history?.ends.map(({ end }) => end) ?? []),
       historyCard(history),
     ];
+    if (job) {
+      const folded = foldedLease(lease, actions, cards, details.querySelector("details")?.open);
+      cards = [...jobCards(job, reports.now_ms, mayActOnJob && offer), folded];
+      actions = jobButtons(job, mayActOnJob && offer);
+    }
+    render(buttons, ...actions);
     render(
       details,
       lease.stale && staleWarning(lease.stale),
@@ -208,7 +237,7 @@ export function leaseView(context, key) {
       pool &&
         !isPoolOnly &&
         note("The lease below has the same name, but is not part of the pool."),
-      ...(isPoolOnly ? [] : leaseCards),
+      ...(isPoolOnly ? [] : cards),
     );
   }
 

@@ -2,22 +2,19 @@
 // client's wall clock.
 
 /** @import { Api, Fields } from "./api.js" */
-/** @import { Attempt, Job, JobPage } from "./types.js" */
+/** @import { Attempt, Job, JobPage, Occurrence } from "./types.js" */
 /** @import { Column } from "./table.js" */
 /** @import { Tone } from "./widgets.js" */
 import { html } from "./dom.js";
-import { count, dateAndTime, duration } from "./format.js";
-import { markerName } from "./names.js";
-import { address } from "./route.js";
-import { table } from "./table.js";
-import { badge, card, definitions, note, userText } from "./widgets.js";
+import { count, duration } from "./format.js";
+import { badge, note, userText } from "./widgets.js";
 
 const JOBS_VERSION = 6;
 /** The member searches a calendar for each job, so a larger batch could miss its deadline. */
 const BATCH_JOBS = 200;
 /** A list of 10,000 jobs is reused for 100 s. */
 const REUSE_MS_PER_JOB = 10;
-const MISSED_SHOWN = 8;
+export const FAILED_STATES = ["failed", "lost", "terminated", "timed_out", "wait_timed_out"];
 /** @type {Record<string, {tone: Tone, symbol: string} | undefined>} */
 const STATES = {
   running: { tone: "accent", symbol: "▸" },
@@ -27,6 +24,9 @@ const STATES = {
   terminated: { tone: "warning", symbol: "!" },
   timed_out: { tone: "bad", symbol: "T" },
   wait_timed_out: { tone: "warning", symbol: "W" },
+  over_time: { tone: "bad", symbol: "▸" },
+  missed: { tone: "bad", symbol: "○" },
+  paused: { tone: "neutral", symbol: "‖" },
 };
 
 /** @type {WeakMap<Api, {all: JobPage, expires: number}>} */
@@ -49,7 +49,7 @@ export function upgradeNote() {
  * @returns {Promise<JobPage | undefined>}
  */
 export async function readJobs(api, query) {
-  return (await keepsReports(api)) ? api.getOptional("v1/jobs", query) : undefined;
+  return (await keepsReports(api)) ? api.getOptional("v1/jobs/records", query) : undefined;
 }
 
 /**
@@ -76,11 +76,45 @@ export function isOverdue({ schedule }) {
 }
 
 /**
- * Whether the job's last run ended without a success.
+ * Whether the job is past its time limit, or out of attempts.
  * @param {Job} job
  */
-export function isFailing({ attempts: [last] }) {
-  return last !== undefined && last.state !== "succeeded" && last.state !== "running";
+export function hasHitLimit({ attention }) {
+  return attention !== undefined;
+}
+
+/** @param {Job} job */
+export function isPaused({ paused_at_ms }) {
+  return paused_at_ms !== undefined;
+}
+
+/** @param {Occurrence} occurrence */
+export function isScheduled({ scheduled_at_ms }) {
+  return scheduled_at_ms !== undefined;
+}
+
+/**
+ * The newest attempt, unless its success would hide the failure of the latest scheduled occurrence.
+ * @param {Job} job
+ * @returns {Attempt | undefined}
+ */
+export function statusAttempt({ attempts: [newest], occurrences }) {
+  if (newest?.state !== "succeeded") return newest;
+  return occurrences.find(isScheduled)?.last ?? newest;
+}
+
+/** @param {Job} job */
+export function isFailing(job) {
+  return FAILED_STATES.includes(statusAttempt(job)?.state ?? "");
+}
+
+/**
+ * @param {Job} job
+ * @param {Attempt | undefined} attempt
+ */
+export function reasonOf({ reasons }, attempt) {
+  const reason = attempt && reasons[attempt.token];
+  return reason && userText(reason);
 }
 
 /**
@@ -101,20 +135,30 @@ export function lastSuccess({ last_success: run }, now) {
   return run ? ago(run.started_at_ms + (run.ran_ms ?? 0), now) : "never";
 }
 
-/** @param {Attempt} attempt */
-function outcome({ state, exit_code }) {
+/** @param {{state: string, exit_code?: number}} attempt */
+export function outcome({ state, exit_code }) {
   const text = exit_code ? `${state}, exit ${exit_code}` : state;
   return badge(STATES[state]?.tone ?? "neutral", text.replaceAll("_", " "));
 }
 
 /**
- * The last run's outcome. An overdue job does not show its old success, which would look healthy.
+ * A job with a problem does not show its last success, which would look healthy.
  * @param {Job} job
  */
-export function jobStatus({ schedule, attempts: [last] }) {
-  if (!schedule?.overdue) return last && outcome(last);
-  const overdue = badge("bad", `${count(schedule.overdue)} overdue`);
-  return html("span", {}, overdue, " ", last && last.state !== "succeeded" && outcome(last));
+export function jobStatus(job) {
+  const { schedule, attention, request } = job;
+  const last = statusAttempt(job);
+  const problems = [];
+  if (isPaused(job)) problems.push(badge("warning", "paused"));
+  if (schedule?.overdue) problems.push(badge("bad", `${count(schedule.overdue)} overdue`));
+  const isInOutcome = attention === "over_time" && last?.state === "timed_out";
+  if (attention && !isInOutcome) problems.push(badge("bad", attention.replaceAll("_", " ")));
+
+  const badges = [...problems];
+  if (!last) badges.push(badge("neutral", "no runs yet"));
+  else if (last.state !== "succeeded" || problems.length === 0) badges.push(outcome(last));
+  if (request) badges.push(badge("accent", "run requested"));
+  return html("span", { class: "states" }, ...badges.flatMap((it) => [" ", it]).slice(1));
 }
 
 /** @param {Job} job */
@@ -128,26 +172,22 @@ export function scheduleOf({ schedule }) {
  * @param {Job} job
  * @param {number} now
  */
-export function nextRun({ schedule }, now) {
-  return schedule && `in ${duration(Math.max(0, schedule.next_at_ms - now))}`;
-}
-
-/** @param {Job} job */
-function missedKeys({ schedule }) {
-  if (!schedule?.missed.length) return undefined;
-  const keys = schedule.missed.slice(0, MISSED_SHOWN).map((key) => badge("neutral", key));
-  const others = schedule.missed.length - keys.length;
-  return html("span", { class: "sentence buttons" }, ...keys, others > 0 && `and ${others} more`);
+export function nextRun(job, now) {
+  if (isPaused(job)) return "once resumed";
+  return job.schedule && `in ${duration(Math.max(0, job.schedule.next_at_ms - now))}`;
 }
 
 /**
- * A symbol for each run, the newest last.
+ * A symbol for each occurrence, the newest last. A job with a schedule omits its manual runs, which
+ * would hide the missed times.
  * @param {Job} job
  */
-export function recentRuns({ attempts }) {
-  const symbols = attempts.map(({ occurrence, state }) => {
+export function recentOccurrences({ schedule, occurrences }) {
+  const shown = schedule ? occurrences.filter(isScheduled) : occurrences;
+  if (shown.length === 0) return undefined;
+  const symbols = shown.map(({ key, state }) => {
     const { tone, symbol } = STATES[state] ?? { tone: "neutral", symbol: "·" };
-    const label = `${occurrence}: ${state}`;
+    const label = `${key}: ${state.replaceAll("_", " ")}`;
     return html("span", { class: tone, role: "img", "aria-label": label, title: label }, symbol);
   });
   return html("span", { class: "runs" }, ...symbols.reverse());
@@ -167,37 +207,4 @@ export function ranForColumn(now) {
       return ran_ms !== undefined && state !== "wait_timed_out" && duration(ran_ms);
     },
   };
-}
-
-/**
- * @param {Job} job
- * @param {number} now
- */
-export function runsCard(job, now) {
-  /** @param {Attempt} attempt */
-  function markerLink({ occurrence }) {
-    const marker = { namespace: job.namespace, name: markerName(job.name, occurrence) };
-    return html("a", { href: address("lease", marker) }, userText(occurrence));
-  }
-  return card(
-    "Runs",
-    definitions("facts", {
-      Status: jobStatus(job),
-      "Last success": lastSuccess(job, now),
-      Schedule: scheduleOf(job),
-      "Next run": job.schedule && dateAndTime(job.schedule.next_at_ms),
-      Missed: missedKeys(job),
-    }),
-    table(job.attempts, ({ token, occurrence }) => `${token} ${occurrence}`, [
-      { title: "Occurrence", phone: "lead", cell: markerLink },
-      { title: "Outcome", phone: "status", cell: outcome },
-      { title: "Holder", cell: ({ holder }) => userText(holder) },
-      { title: "Started", numeric: true, cell: ({ started_at_ms }) => dateAndTime(started_at_ms) },
-      ranForColumn(now),
-    ]),
-    job.attempts.some(({ state }) => state === "lost") &&
-      note("A lost run reported no outcome before its grant ended, as after a crash."),
-    job.attempts.some(({ state }) => state === "wait_timed_out") &&
-      note("If its wait timed out, a run never started, because the job's lease was still held."),
-  );
 }

@@ -10,8 +10,9 @@ import { button } from "./widgets.js";
  * @property {string} title
  * @property {(row: Row) => Child} cell
  * @property {boolean} [numeric]
- * @property {"lead" | "status" | "labelled" | "hidden"} [phone] The cell's place in a compact row.
- *   The lead and the status share the first line, and the other cells share the second.
+ * @property {"lead" | "status" | "wide" | "labelled" | "hidden"} [phone] Its place in a compact row.
+ *   The lead and the status share the first line, and the other cells share the last. A `wide`
+ *   cell has its own line between them.
  * @property {() => void} [onSort] Makes the header a button.
  * @property {"ascending" | "descending"} [order] Set if the rows are sorted by this column.
  */

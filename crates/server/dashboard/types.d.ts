@@ -180,10 +180,25 @@ export interface Attempt {
   exit_code?: number;
 }
 
+export interface Occurrence {
+  key: string;
+  scheduled_at_ms?: number;
+  state: string;
+  attempts: number;
+  last?: Attempt;
+}
+
 export interface Job extends LeaseKey {
+  occurrences: Occurrence[];
   attempts: Attempt[];
   last_success?: Attempt;
-  schedule?: { cron: string; zone: string; next_at_ms: number; missed: string[]; overdue: number };
+  schedule?: { cron: string; zone: string; next_at_ms: number; overdue: number };
+  /** By the attempts' tokens. */
+  reasons: Record<string, string | undefined>;
+  attention?: string;
+  paused_by?: string;
+  paused_at_ms?: number;
+  request?: { key: string; by: string; at_ms: number; expires_at_ms: number; poll_ms: number };
 }
 
 export interface JobPage {

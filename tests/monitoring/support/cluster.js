@@ -189,9 +189,20 @@ export class Member {
    * @param {string[]} args
    */
   async cli(...args) {
+    return (await run(TENURE, args, { env: this.#cliEnvironment() })).stdout.trim();
+  }
+
+  /**
+   * Like `cli`, for a command that keeps running.
+   * @param {string[]} args
+   */
+  startCli(...args) {
+    return start([TENURE, ...args], { env: this.#cliEnvironment() });
+  }
+
+  #cliEnvironment() {
     const credentials = this.token ? { TENURE_CA: this.caFile, TENURE_CREDENTIAL: this.token } : {};
-    const env = { ...process.env, TENURE_ENDPOINTS: this.url, ...credentials };
-    return (await run(TENURE, args, { env })).stdout.trim();
+    return { ...process.env, TENURE_ENDPOINTS: this.url, ...credentials };
   }
 
   /**

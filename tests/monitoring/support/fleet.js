@@ -61,6 +61,17 @@ export async function addFleet(member) {
 }
 
 /**
+ * Adds a job that is past its time limit, and one that is out of attempts. Neither is overdue.
+ * @param {Member} member
+ */
+export async function addJobsAtLimits(member) {
+  const run = { holder: pod("mail", 0), startedAt: Date.now(), daily: true };
+  await runJob(member, "mail/bounces", { ...run, state: "running" }, { max_time_ms: 1 });
+  const details = { attempts: 1, reason: "ConnectionRefusedError" };
+  await runJob(member, "mail/digest", { ...run, state: "failed" }, details);
+}
+
+/**
  * Adds a stopped job, a full pool and a blocked deployment. Returns a function that resolves them.
  * @param {Member} member
  */

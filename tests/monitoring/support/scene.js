@@ -25,15 +25,30 @@ export function minuteOf(time) {
 }
 
 /**
+ * The cron expression for this time of day in UTC.
+ * @param {number} time
+ */
+export function dailyAt(time) {
+  const date = new Date(time);
+  return `${date.getUTCMinutes()} ${date.getUTCHours()} * * *`;
+}
+
+/**
  * Makes the calls of one run of a job, as a client library does.
  * @param {Member} member
  * @param {string} name
  * @param {{holder: string, startedAt: number, state: string, namespace?: string, daily?: boolean}} run
  *   A `daily` job reports a schedule, with the time of day of `startedAt`.
+ * @param {{reason?: string, max_time_ms?: number, attempts?: number}} [details] Without them, the
+ *   reports are those of a client before cluster version 12.
  */
-export async function runJob(member, name, { holder, startedAt, state, namespace, daily }) {
-  const start = new Date(startedAt);
-  const cron = `${start.getUTCMinutes()} ${start.getUTCHours()} * * *`;
+export async function runJob(member, name, run, details) {
+  const { holder, startedAt, state, namespace, daily } = run;
+  /** @param {object} report */
+  function send(report) {
+    if (!details) return member.call("/v1/report", report);
+    return member.call("/v1/jobs/report", { report, ...details });
+  }
   const occurrence = daily ? minuteOf(startedAt) : dayOf(startedAt);
   const marker = await member.claim(`${name}/for/${occurrence}`, holder, { namespace });
   const grant = await member.claim(name, holder, { namespace });
@@ -41,9 +56,9 @@ export async function runJob(member, name, { holder, startedAt, state, namespace
     ...grant,
     occurrence,
     started_at_ms: startedAt,
-    ...(daily && { cron, zone: "UTC" }),
+    ...(daily && { cron: dailyAt(startedAt), zone: "UTC" }),
   };
-  await member.call("/v1/report", report);
+  await send(report);
   if (state === "running") return;
   const succeeded = state === "succeeded";
   await member.call("/v1/release", { ...marker, cooldown_ms: succeeded ? 10 * DAY_MS : 0 });
@@ -53,7 +68,7 @@ export async function runJob(member, name, { holder, startedAt, state, namespace
       ran_ms: 14 * MINUTE_MS,
       exit_code: { succeeded: 0, failed: 3 }[state],
     };
-    await member.call("/v1/report", { ...report, ...end });
+    await send({ ...report, ...end });
   }
   await member.call("/v1/release", grant);
 }

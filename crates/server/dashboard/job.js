@@ -1,0 +1,168 @@
+// The page of one job: its state, a row for each occurrence, and the buttons that run or pause it.
+
+/** @import { Action } from "./actions.js" */
+/** @import { Column } from "./table.js" */
+/** @import { Attempt, Job, Occurrence } from "./types.js" */
+import { html } from "./dom.js";
+import { count, dateAndTime, timeOfDay } from "./format.js";
+import { pause, resume, run } from "./job-actions.js";
+import { markerName } from "./names.js";
+import { address } from "./route.js";
+import * as runs from "./runs.js";
+import { table } from "./table.js";
+import { banner, button, card, definitions, note, userText } from "./widgets.js";
+
+/** @typedef {((action: Action) => void) | false} Offer `false` if no action is available. */
+
+/** The time that a scheduler may need to start a run, after it has seen the request. */
+const START_MS = 2000;
+const REPEATABLE_STATES = [...runs.FAILED_STATES, "missed", "paused"];
+const EXPLANATIONS = {
+  missed: "No runner reported an attempt for a missed occurrence.",
+  lost: "A lost run reported no outcome before its grant ended, as after a crash.",
+  over_time: "A run that is over time has passed its time limit, and still holds the job's lease.",
+  wait_timed_out:
+    "If its wait timed out, a run never started, because the job's lease was still held.",
+};
+
+/**
+ * The member refuses a request while the job is paused, or while another request waits.
+ * @param {Job} job
+ */
+function acceptsRequest(job) {
+  return !runs.isPaused(job) && !job.request;
+}
+
+/**
+ * @param {Job} job
+ * @param {Offer} offer
+ */
+export function jobButtons(job, offer) {
+  if (!offer) return [];
+  const runNow = job.schedule && button("Run now", acceptsRequest(job) && (() => offer(run())));
+  if (runs.isPaused(job)) return [runNow, button("Resume", () => offer(resume()))];
+  return [runNow, job.schedule && button("Pause", () => offer(pause()))];
+}
+
+/** @param {Job} job */
+function pauseBanner({ paused_by: by = "", paused_at_ms: time }) {
+  return (
+    time !== undefined && banner("warning", "Paused by ", userText(by), ` on ${dateAndTime(time)}.`)
+  );
+}
+
+/**
+ * @param {Job} job
+ * @param {number} now
+ */
+function requestBanner({ request, attempts }, now) {
+  if (!request) return undefined;
+  const { key, by, at_ms, expires_at_ms, poll_ms } = request;
+  const facts = [
+    `The run ${key} was requested by `,
+    userText(by),
+    ` at ${timeOfDay(at_ms)}. The request expires at ${timeOfDay(expires_at_ms)}. `,
+  ];
+  if (attempts.some(({ state }) => state === "running"))
+    return banner("accent", ...facts, "It waits for the end of the current run.");
+  if (now < at_ms + 2 * poll_ms + START_MS)
+    return banner("accent", ...facts, "It waits for a scheduler.");
+  const advice = " Check that the job's service, or its command with --repeat, is running.";
+  return banner("warning", ...facts, html("strong", {}, "No scheduler has taken it."), advice);
+}
+
+/**
+ * The columns that occurrences share with earlier attempts.
+ * @param {Job} job
+ * @param {number} now
+ * @returns {Column<{key: string, state: string, last?: Attempt}>[]}
+ */
+function sharedColumns(job, now) {
+  /** @param {string} key */
+  function markerLink(key) {
+    const marker = { namespace: job.namespace, name: markerName(job.name, key) };
+    return html("a", { href: address("lease", marker), class: "quiet" }, userText(key));
+  }
+  const ranFor = runs.ranForColumn(now);
+  return [
+    { title: "Occurrence", phone: "lead", cell: ({ key }) => markerLink(key) },
+    {
+      title: "Outcome",
+      phone: "status",
+      cell: ({ state, last }) => runs.outcome({ ...last, state }),
+    },
+    { title: "Reason", phone: "wide", cell: ({ last }) => runs.reasonOf(job, last) },
+    { title: "Machine", cell: ({ last }) => last && userText(last.holder) },
+    {
+      title: "Started",
+      numeric: true,
+      cell: ({ last }) => last && dateAndTime(last.started_at_ms),
+    },
+    { ...ranFor, cell: ({ last }) => last && ranFor.cell(last) },
+  ];
+}
+
+/**
+ * @param {Job} job
+ * @param {number} now
+ * @param {Offer} offer
+ */
+function occurrencesCard(job, now, offer) {
+  /** @param {Occurrence} occurrence */
+  function runAgain(occurrence) {
+    const { key, state } = occurrence;
+    if (!offer || !runs.isScheduled(occurrence) || !REPEATABLE_STATES.includes(state)) return false;
+    const onClick = acceptsRequest(job) && (() => offer(run(key)));
+    return button("Run again", onClick, { class: "small", "aria-label": `Run again: ${key}` });
+  }
+  if (job.occurrences.length === 0) return card("Occurrences", note("The job was not due yet."));
+  const states = new Set([...job.occurrences, ...job.attempts].map(({ state }) => state));
+  return card(
+    "Occurrences",
+    table(job.occurrences, ({ key }) => key, [
+      ...sharedColumns(job, now),
+      {
+        title: "Attempts",
+        numeric: true,
+        phone: "labelled",
+        cell: ({ attempts }) => attempts > 0 && count(attempts),
+      },
+      { title: "Action", numeric: true, cell: runAgain },
+    ]),
+    ...Object.entries(EXPLANATIONS).map(([state, text]) => states.has(state) && note(text)),
+  );
+}
+
+/**
+ * An occurrence shows only its last attempt, so a retry would hide why the first one failed.
+ * @param {Job} job
+ * @param {number} now
+ */
+function earlierAttemptsCard(job, now) {
+  const shown = new Set(job.occurrences.map(({ last }) => last?.token));
+  const rows = job.attempts
+    .filter(({ token }) => !shown.has(token))
+    .map((last) => ({ key: last.occurrence, state: last.state, last }));
+  const attempts = table(rows, ({ last }) => last.token, sharedColumns(job, now));
+  return rows.length > 0 && card("Earlier attempts", attempts);
+}
+
+/**
+ * @param {Job} job
+ * @param {number} now
+ * @param {Offer} offer
+ */
+export function jobCards(job, now, offer) {
+  const facts = definitions("facts", {
+    Status: runs.jobStatus(job),
+    "Last success": runs.lastSuccess(job, now),
+    Schedule: runs.scheduleOf(job),
+    "Next run": !runs.isPaused(job) && job.schedule && dateAndTime(job.schedule.next_at_ms),
+    Namespace: job.namespace !== "default" && userText(job.namespace),
+  });
+  return [
+    card("Job", pauseBanner(job), requestBanner(job, now), facts),
+    occurrencesCard(job, now, offer),
+    earlierAttemptsCard(job, now),
+  ];
+}
