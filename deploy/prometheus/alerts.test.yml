@@ -465,6 +465,48 @@ tests:
               summary: Job absent in namespace default of cluster tenure has reported no success for 10m 0s.
               runbook_url: docs/reference/monitoring.md#overdue-job
 
+  - name: a job has passed its time limit, and later succeeds
+    interval: 1m
+    input_series:
+      - series: tenure_job_over_time{job="tenure",instance="a",job_namespace="default",job_name="backup"}
+        values: _ 1 1 stale
+      # This member is cut off, and does not learn of the success.
+      - series: tenure_job_over_time{job="tenure",instance="b",job_namespace="default",job_name="backup"}
+        values: _ 1 1 1
+      - series: tenure_has_leader{job="tenure",instance="b"}
+        values: 1 1 0 0
+    alert_rule_test:
+      - { alertname: TenureJobOverTime, eval_time: 0m, exp_alerts: [] }
+      - alertname: TenureJobOverTime
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: backup }
+            exp_annotations:
+              summary: Job backup in namespace default of cluster tenure has passed its time limit.
+              runbook_url: docs/reference/monitoring.md#job-over-time
+      - { alertname: TenureJobOverTime, eval_time: 3m, exp_alerts: [] }
+
+  - name: a job has used up its attempts, and later succeeds
+    interval: 1m
+    input_series:
+      - series: tenure_job_out_of_attempts{job="tenure",instance="a",job_namespace="default",job_name="backup"}
+        values: _ 1 1 stale
+      # This member is cut off, and does not learn of the success.
+      - series: tenure_job_out_of_attempts{job="tenure",instance="b",job_namespace="default",job_name="backup"}
+        values: _ 1 1 1
+      - series: tenure_has_leader{job="tenure",instance="b"}
+        values: 1 1 0 0
+    alert_rule_test:
+      - { alertname: TenureJobOutOfAttempts, eval_time: 0m, exp_alerts: [] }
+      - alertname: TenureJobOutOfAttempts
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: backup }
+            exp_annotations:
+              summary: Job backup in namespace default of cluster tenure has used up its attempts.
+              runbook_url: docs/reference/monitoring.md#job-out-of-attempts
+      - { alertname: TenureJobOutOfAttempts, eval_time: 3m, exp_alerts: [] }
+
   - name: one keyspace has many keys, and another large values
     interval: 1m
     input_series:

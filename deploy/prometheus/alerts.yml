@@ -62,6 +62,29 @@ groups:
             {{- else }}has reported no success for {{ $value | humanizeDuration }}.{{ end }}
           runbook_url: docs/reference/monitoring.md#overdue-job
 
+      # These two fire at once. They ignore a member without a leader, which may have missed a run's end.
+      - alert: TenureJobOverTime
+        expr: |
+          max by (job, job_namespace, job_name) (tenure_job_over_time unless on (job, instance) tenure_has_leader == 0)
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Job {{ $labels.job_name }} in namespace {{ $labels.job_namespace }} of cluster {{ $labels.job }}
+            has passed its time limit.
+          runbook_url: docs/reference/monitoring.md#job-over-time
+
+      - alert: TenureJobOutOfAttempts
+        expr: |
+          max by (job, job_namespace, job_name) (tenure_job_out_of_attempts unless on (job, instance) tenure_has_leader == 0)
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Job {{ $labels.job_name }} in namespace {{ $labels.job_namespace }} of cluster {{ $labels.job }}
+            has used up its attempts.
+          runbook_url: docs/reference/monitoring.md#job-out-of-attempts
+
       - alert: TenureSlowExtends
         expr: |
           histogram_quantile(0.99, sum by (job, le) (rate(tenure_extend_duration_seconds_bucket[5m]))) > 0.5

@@ -6,6 +6,7 @@ import { after, describe, it } from "node:test";
 import { BOARD, BOARD_FILE } from "./grafana/board.js";
 import { ROWS } from "./grafana/panels.js";
 import { initCluster } from "./support/cluster.js";
+import { addJobsAtLimits } from "./support/fleet.js";
 import { Prometheus } from "./support/prometheus.js";
 import { DAY_MS, runJob } from "./support/scene.js";
 import { eventually, run, stopAll } from "./support/system.js";
@@ -79,6 +80,10 @@ describe("deploy", () => {
     await eventually(async () =>
       assert.ok(await isOverdue(), "a schedule needs no configured age"),
     );
+
+    await addJobsAtLimits(members[0]);
+    for (const name of ["TenureJobOverTime", "TenureJobOutOfAttempts"])
+      await eventually(async () => assert.ok((await prometheus.alerts()).includes(name), name));
 
     for (const metric of (rules + JSON.stringify(BOARD.templating)).match(/tenure_\w+/g) ??
       assert.fail()) {
