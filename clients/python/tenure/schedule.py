@@ -103,13 +103,14 @@ class Schedule:
         """Reports the error of a run, which has no caller to raise it to."""
         if isinstance(error, JobFailure):
             error = error.__cause__ or error
-        if not isinstance(error, LeaseLost) or error.lost.token != guard.token:
+        grants = {grant.belief.token: grant for grant in guard._grants}
+        if not isinstance(error, LeaseLost) or error.lost.token not in grants:
             message = "the job %r failed for %s: %r"
             _log.error(message, self._name, guard.occurrence, error, exc_info=error)
         elif isinstance(error, Interrupted):
             _log.warning("occurrence %s: %s", guard.occurrence, error)
         else:
-            guard._grant.warn(error)
+            grants[error.lost.token].warn(error)
 
     # Returns whether the session is still open.
     async def _await_run(self, task: asyncio.Task[bool], caller: CancelScope) -> bool:

@@ -120,6 +120,17 @@ class Attempts(unittest.IsolatedAsyncioTestCase):
         self.server.lose(self.name)
         self.assertEqual(await firing, ("terminated", "revoked"))
 
+    async def test_lost_marker_is_not_logged_as_the_jobs_error(self) -> None:
+        async def work(guard: tenure.Guard) -> None:
+            self.server.lose(f"{self.name}/for/{guard.occurrence}")
+            await self.wait(guard)
+
+        call = self.start(work)
+        with self.assertNoLogs("tenure", "ERROR"):
+            await self.fire()
+            await self.session.close()
+            await call
+
     async def test_fire_explains_a_wrong_use(self) -> None:
         self.assertRaisesRegex(RuntimeError, "fire_async", self.server.fire, self.name)
         with self.assertRaisesRegex(TimeoutError, "is not registered"):
