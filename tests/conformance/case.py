@@ -7,7 +7,7 @@ import signal
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
-from rig import Relay, Tenure, new_folder
+from rig import ROOT, Member, Relay, Tenure, new_folder, run_tenure
 from rig.overlap import reporting
 
 from .client import Client, start_client
@@ -43,6 +43,17 @@ class Case:
         stack = self.stack.enter_context(contextlib.ExitStack())
         async with self._starting:
             return await asyncio.to_thread(Tenure, stack, size, **options)
+
+    async def new_member_at(self, version: int) -> Member:
+        """A cluster of one member, from the backup of an earlier cluster version."""
+        backup = ROOT / f"tests/released/data/{version}/backup"
+        data = f"--data={self.folder}/data"
+        stack = self.stack.enter_context(contextlib.ExitStack())
+        member = Member(stack, self.folder, ["--dev", data])
+        async with self._starting:
+            await asyncio.to_thread(run_tenure, "restore", backup, data, "--allow-volatile-data")
+            await asyncio.to_thread(member.restart)
+        return member
 
     def new_relay(self) -> Relay:
         relay = Relay()

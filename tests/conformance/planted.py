@@ -1,4 +1,4 @@
-"""The bugs of planted.toml, which go into copies of the Python client."""
+"""The bugs of the files planted.toml, which go into copies of the Python client."""
 
 import shutil
 import sys
@@ -28,5 +28,6 @@ class Bug:
         return ["env", f"PYTHONPATH={folder}", sys.executable, "-B", f"{CLIENT}/tests/driver.py"]
 
 
-TABLE = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
+FILES = sorted(Path(__file__).parent.rglob("planted.toml"))
+TABLE = tomllib.loads("".join(file.read_text() for file in FILES))
 BUGS = [Bug(name, **fields) for name, fields in TABLE.items()]

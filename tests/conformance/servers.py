@@ -12,7 +12,7 @@ import aiohttp
 from rig import Tenure, eventually, run_tenure
 
 from .client import LONG_TTL_MS, success
-from .fake.table import Json
+from .fake.table import DONE, Json
 
 #: Each request can cost a TLS handshake. Faster polls of many tests would starve a debug build.
 POLL_SECONDS = 0.1
@@ -49,6 +49,8 @@ class Api:
 
         async def attempt() -> Any:
             async with self.request(path, body or None) as response:
+                if response.status == 204:
+                    return DONE
                 return await response.json() if response.status < 500 else None
 
         return success(await eventually(attempt, pause_min=POLL_SECONDS))

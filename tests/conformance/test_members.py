@@ -5,7 +5,7 @@ import contextlib
 import shutil
 
 import pytest
-from rig import ROOT, Member, eventually, run_tenure
+from rig import eventually
 from rig.overlap import overlap
 
 from .capabilities.trial import started
@@ -115,14 +115,7 @@ async def test_running_client_learns_of_an_upgrade(
     driver: Driver, starting_few: asyncio.Semaphore
 ) -> None:
     async with start_case(driver, starting_few) as case:
-        backup = ROOT / f"tests/released/data/{DIRECT_VERSION - 1}/backup"
-        data = f"--data={case.folder}/data"
-        member = Member(
-            case.stack.enter_context(contextlib.ExitStack()), case.folder, ["--dev", data]
-        )
-        async with starting_few:
-            await asyncio.to_thread(run_tenure, "restore", backup, data, "--allow-volatile-data")
-            await asyncio.to_thread(member.restart)
+        member = await case.new_member_at(DIRECT_VERSION - 1)
         api = Api(member.url)
         client = await case.new_client(member.address)
         await client.release(await client.take("acquire"))

@@ -10,13 +10,17 @@ from rig.overlap import overlap
 
 from .capabilities import trial as rows
 from .client import start_client
-from .drivers import needs_preload
+from .drivers import Driver, needs_preload
 from .planted import BUGS, CLIENT, Bug
 from .rules import rig as rules
+from .schedules import fleet as scenarios
 from .servers import Servers
 
 RULE_CASES = [(bug, test) for bug in BUGS for test in rules.TESTS if test.name in bug.caught_by]
 ROW_CASES = [(bug, test) for bug in BUGS for test in rows.TESTS if test.name in bug.caught_by]
+SCHEDULE_CASES = [
+    (bug, test) for bug in BUGS for test in scenarios.TESTS if test.name in bug.caught_by
+]
 
 
 @contextlib.contextmanager
@@ -37,7 +41,8 @@ def test_edits_match_the_client() -> None:
 
 def test_bugs_name_real_tests_and_all_tests_of_rules() -> None:
     named = {name for bug in BUGS for name in bug.caught_by}
-    assert named - {test.name for test in rows.TESTS} == {test.name for test in rules.TESTS}
+    others = {test.name for test in rows.TESTS} | {test.name for test in scenarios.TESTS}
+    assert named - others == {test.name for test in rules.TESTS}
 
 
 @pytest.mark.slow
@@ -67,3 +72,16 @@ async def test_row_catches(
         async with test.trial(subject, servers) as trial:
             with pytest.raises((AssertionError, TimeoutError)):
                 await test.perform(trial, rules.TIME_LIMIT_SECONDS)
+
+
+@pytest.mark.slow
+@needs_preload
+@overlap(scenarios.RUNNING_MAX)
+@pytest.mark.parametrize(("bug", "test"), SCHEDULE_CASES)
+async def test_schedule_catches(
+    bug: Bug, test: scenarios.Test, starting_few: asyncio.Semaphore
+) -> None:
+    with planted(bug) as command:
+        async with test.fleet(Driver(bug.name, command), starting_few) as fleet:
+            with pytest.raises((AssertionError, TimeoutError)):
+                await asyncio.wait_for(test.body(fleet), scenarios.TIME_LIMIT_SECONDS)

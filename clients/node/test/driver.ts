@@ -57,6 +57,14 @@ interface Request {
   remember_ms?: number;
   at_most_once?: boolean;
   unix_ms: number;
+  attempts?: number;
+  retry_after_ms?: number;
+  catch_up_ms?: number;
+  max_time_ms?: number;
+  finish_within_ms?: number;
+  report_messages?: boolean;
+  ignore_cancellation?: boolean;
+  failure?: string;
 }
 
 if (process.env.DRIVER_PATCH === "proxy") createRequire(import.meta.url)("global-agent/bootstrap");
@@ -69,10 +77,14 @@ const releases = new Map<number, Release>();
 const failures = new Map<number, () => Promise<unknown>>();
 const elections = new Map<number, Election>();
 const shutdowns = new Map<number, AbortController>();
+/** The function that ends a scheduled run, by its token. */
+const runs = new Map<string, (failure?: string) => void>();
 const WORK_FAILED = new Error("the work has failed, as requested");
 const STOPPED = new Error("the caller has cancelled the call");
 
 type Release = (cooldownMs?: number) => Promise<unknown>;
+
+class JobError extends Error {}
 
 function emit(id: number, fields: object): void {
   console.log(JSON.stringify({ event: id, ...fields }));
@@ -172,6 +184,42 @@ async function fanOut(request: Request, worker: (name: string) => Promise<void>)
   return {};
 }
 
+/** A run lasts until the suite finishes it, or until its cancellation. */
+function scheduledJob(request: Request, lease: Lease, key: string, at: Date): Promise<void> {
+  const token = String(lease.token);
+  return new Promise((finish, fail) => {
+    const cancel = (): void => {
+      emit(request.id, { cancelled: token });
+      if (!request.ignore_cancellation) finish();
+    };
+    lease.signal.addEventListener("abort", cancel);
+    runs.set(token, (failure) => {
+      lease.signal.removeEventListener("abort", cancel);
+      if (failure === undefined) finish();
+      else fail(new JobError(failure));
+    });
+    emit(request.id, { run: { token, key, scheduled_at_ms: at.getTime() } });
+  });
+}
+
+async function runSchedule(request: Request): Promise<object> {
+  const options = {
+    cron: request.cron,
+    zone: "UTC",
+    ttlMs: request.ttl_ms,
+    attempts: request.attempts,
+    retryAfterMs: request.retry_after_ms,
+    catchUpMs: request.catch_up_ms,
+    maxTimeMs: request.max_time_ms,
+    finishWithinMs: request.finish_within_ms,
+    reportMessages: request.report_messages,
+    atMostOnce: request.at_most_once,
+    ...stopOptions(request),
+  };
+  await client.schedule(request.name, options, (...run) => scheduledJob(request, ...run));
+  return {};
+}
+
 async function lead(request: Request, election: Election): Promise<object> {
   const { holder, value, restart_after_ms: restartAfterMs } = request;
   const options = { holder, value, ttlMs: request.ttl_ms, ...stopOptions(request) };
@@ -238,6 +286,11 @@ async function handle(request: Request): Promise<object> {
       const schedule = { cron: request.cron, zone: "UTC", ttlMs: request.ttl_ms };
       return fanOut(request, (one) => client.schedule(one, schedule, (run) => start(request, run)));
     }
+    case "schedule":
+      return runSchedule(request);
+    case "finish":
+      runs.get(request.token)!(request.failure);
+      return {};
     case "once":
     case "occurrence":
       return startJob(request, options);

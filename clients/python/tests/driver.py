@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from driver_runs import Runs
 from forked import forked
 
 import tenure
@@ -35,7 +36,12 @@ DURATIONS = {
     "remember_ms": "remember",
     "stop_margin_ms": "stop_margin",
     "restart_after_ms": "restart_after",
+    "retry_after_ms": "retry_after",
+    "catch_up_ms": "catch_up",
+    "max_time_ms": "max_time",
+    "finish_within_ms": "finish_within",
 }
+PLAIN = ("holder", "slots", "value", "now", "why", "at_most_once", "attempts", "report_messages")
 
 _output = threading.Lock()
 
@@ -66,8 +72,7 @@ async def call(method: Callable[..., Any], *args: Any, **options: Any) -> Any:
 
 def options_of(request: Fields) -> Fields:
     options = {name: request[ms] / 1_000 for ms, name in DURATIONS.items() if ms in request}
-    plain = ("holder", "slots", "value", "now", "why", "at_most_once")
-    return options | {name: request[name] for name in plain if name in request}
+    return options | {name: request[name] for name in PLAIN if name in request}
 
 
 def described(who: tenure.Leader | tenure.Held | None) -> Fields | None:
@@ -258,6 +263,8 @@ class Driver:
         self.elections: dict[int, Any] = {}
         self.jobs: dict[int, Job] = {}
         self.lock_calls: dict[int, LockCall] = {}
+        self.schedules: dict[int, asyncio.Task[None]] = {}
+        self.runs = Runs(write)
         self.stack = contextlib.AsyncExitStack()
 
     async def respond(self, request: Fields) -> None:
@@ -344,6 +351,10 @@ class Driver:
                 await with_lock(session, request)
             case "cycles" | "schedules":
                 await fan_out(session, request)
+            case "schedule":
+                await self.schedule(request)
+            case "finish":
+                self.runs.finish(request)
             case "close":
                 await call(session.close)
             case "kit":
@@ -352,6 +363,10 @@ class Driver:
                 await self.jobs[request["call"]].stop()
             case "stop" if request["call"] in self.lock_calls:
                 await self.lock_calls[request["call"]].stop()
+            case "stop" if request["call"] in self.schedules:
+                if IS_SYNC:
+                    return {"error": "unsupported"}
+                self.schedules[request["call"]].cancel()
             case "stop":
                 self.elections[request["call"]].stop()
             case "health":
@@ -360,6 +375,14 @@ class Driver:
             case _:
                 return {"error": "unsupported"}
         return {}
+
+    async def schedule(self, request: Fields) -> None:
+        job = functools.partial(self.runs.blocking_job if IS_SYNC else self.runs.job, request)
+        options = options_of(request) | {"cron": request["cron"], "zone": "UTC"}
+        task = asyncio.create_task(call(self.session.schedule, request["name"], job, **options))
+        self.schedules[request["id"]] = task
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
 
     async def elect(self, request: Fields) -> Fields:
         options = options_of(request)

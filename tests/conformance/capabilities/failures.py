@@ -4,6 +4,7 @@ import time
 from datetime import UTC, datetime, timedelta
 
 from ..client import LONG_TTL_MS, success
+from ..servers import Api
 from .mistakes import expect_warning, warnings
 from .occurrences import expect_release
 from .trial import Trial, row, started, until
@@ -54,20 +55,19 @@ async def revoke_causes_no_pause(trial: Trial) -> None:
     await trial.client.do("stop", call=lead.id)
 
 
-async def overdue_cron(trial: Trial, name: str) -> str:
+async def overdue_cron(api: Api, name: str) -> str:
     """Reports yesterday's run of a daily job, so that a schedule catches up at once."""
     ran_at = datetime.now(UTC) - timedelta(days=1, minutes=2)
     cron = f"{ran_at.minute} {ran_at.hour} * * *"
-    grant = await trial.home.occupy(name)
+    grant = await api.occupy(name)
     report = {
         "occurrence": f"{ran_at:%Y-%m-%dT%H:%M}",
         "started_at_ms": int(ran_at.timestamp() * 1_000),
         "outcome": "succeeded",
         "ran_ms": 1,
     }
-    async with trial.home.request("report", grant | report | {"cron": cron, "zone": "UTC"}) as sent:
-        assert sent.ok, await sent.text()
-    await trial.home.ask("release", **grant)
+    await api.ask("report", **grant, **report, cron=cron, zone="UTC")
+    await api.ask("release", **grant)
     return cron
 
 
@@ -77,7 +77,7 @@ async def each_failure_of_work_is_logged_once(trial: Trial) -> None:
     final, restarted, job = (f"{trial.name}/{kind}" for kind in ("final", "restarted", "job"))
     await client.ask("lead", name=final, fail=True).response
     await started(client.ask("lead", name=restarted, fail=True, restart_after_ms=LONG_TTL_MS))
-    cron = await overdue_cron(trial, f"{job}/0")
+    cron = await overdue_cron(trial.home, f"{job}/0")
     await started(client.ask("schedules", name=job, count=1, cron=cron, fail=True))
     # The cause may follow in a stack trace.
     await until(lambda: len(warnings(client, CAUSE)) >= 3)

@@ -33,6 +33,11 @@ class Call:
     #: On `time.monotonic()`. The client's `sent_at` cannot be later.
     arrived_at: float = field(default_factory=time.monotonic)
 
+    @property
+    def name(self) -> str:
+        """The name of its lease or job, if it has one."""
+        return str(self.body.get("report", self.body).get("name", ""))
+
     def follows(self, earlier: "Call") -> bool:
         """Whether a cluster treats this claim or acquire as new, and not as a retry."""
         if self.body["instance"] != earlier.body["instance"]:
@@ -67,7 +72,7 @@ class Cluster:
     def calls(self, verb: str, name: str | None = None) -> list[Call]:
         """The calls of `verb` so far. With `name`, only those for that lease."""
         calls = [call for call in self._calls if call.verb == verb]
-        return [call for call in calls if name in (None, call.body.get("name"))]
+        return [call for call in calls if name in (None, call.name)]
 
     async def receive(self, call: Call) -> Json:
         self._calls.append(call)

@@ -22,6 +22,13 @@ STATUSES = {
     "stopping": 503,
     "unknown": 504,
 }
+#: The routes that differ from the names of their calls.
+VERBS = {
+    "jobs/plan": "plan",
+    "jobs/may-start": "may_start",
+    "jobs/register": "register_job",
+    "jobs/report": "report_attempt",
+}
 
 
 class Member:
@@ -33,6 +40,7 @@ class Member:
         app.router.add_get("/v1/session", self._session)
         app.router.add_get("/v1/leases/{namespace}/{name:.+}", self._http)
         app.router.add_route("*", "/v1/{verb}", self._http)
+        app.router.add_route("*", "/v1/{verb:jobs/.+}", self._http)
         self._runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=0.01)
 
     async def start(self) -> None:
@@ -55,8 +63,9 @@ class Member:
         body |= request.match_info
         if request.headers.get(CLUSTER_HEADER, self.cluster.id) != self.cluster.id:
             return web.json_response(error("bad_request", field=CLUSTER_HEADER), status=421)
+        route = body.pop("verb", "get")
         try:
-            call = Call(body.pop("verb", "get"), body, self.index, is_http=True)
+            call = Call(VERBS.get(route, route), body, self.index, is_http=True)
             if PATIENCE_HEADER in request.headers:
                 call.patience_ms = int(request.headers[PATIENCE_HEADER])
             reply = await self.cluster.receive(call)

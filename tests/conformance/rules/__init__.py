@@ -13,6 +13,7 @@ from . import (
     once,
     patience,
     reports,
+    schedules,
 )
 
 __all__ = [
@@ -28,4 +29,5 @@ __all__ = [
     "once",
     "patience",
     "reports",
+    "schedules",
 ]

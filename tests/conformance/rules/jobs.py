@@ -14,6 +14,8 @@ from .rig import Rig, sleep_after
 
 #: The marker of the occurrence `k` of the job `job`.
 MARKER = "job/for/k"
+#: The first cluster version with `plan`, `may_start` and `report_attempt`.
+RECORDS_VERSION = 12
 #: Makes the client extend often, so that it soon learns of a loss.
 SHORT_BELIEF = {"hold_ms": HOLD_MS, "extend_after_ms": 200}
 
@@ -28,9 +30,15 @@ def by_name(rig: Rig, handlers: dict[str, Handler]) -> Handler:
     """Passes a call to the handler of its lease. Calls for other leases get correct answers."""
 
     async def handler(call: Call) -> Json:
-        return await handlers.get(call.body["name"], rig.cluster.answer)(call)
+        return await handlers.get(call.name, rig.cluster.answer)(call)
 
     return handler
+
+
+def on_reports(rig: Rig, handler: Handler) -> None:
+    """Handles the reports of all cluster versions."""
+    for verb in ("report", "report_attempt"):
+        rig.cluster.on(verb, handler)
 
 
 def answer_after_a_loss(rig: Rig, name: str) -> Handler:

@@ -9,13 +9,16 @@ from rig import eventually
 from ..client import success
 from ..fake.cluster import Call, disconnect
 from ..fake.table import Json
+from .direct import use_version
 from .jobs import (
     MARKER,
+    RECORDS_VERSION,
     SHORT_BELIEF,
     answer_after_a_loss,
     by_name,
     expect_release_after_an_outage,
     job_is_done,
+    on_reports,
 )
 from .lapse import HOLD_MS
 from .rig import Rig, rule
@@ -82,31 +85,54 @@ async def job_does_not_start_under_a_lost_marker(rig: Rig) -> None:
         return await lose_marker(call)
 
     # The report is the last step before the job.
-    rig.cluster.on("report", done_by_another_holder)
+    on_reports(rig, done_by_another_holder)
     response = await rig.client.ask("occurrence", key="k")
     assert response.get("done") is True, response
     await eventually(lambda: not rig.cluster.table.grants)
 
 
-@rule(25, needs="occurrence")
-async def marker_is_released_before_the_report_and_the_name(rig: Rig) -> None:
+@rule(25, needs="reasons")
+async def marker_is_checked_after_report_attempt(rig: Rig) -> None:
+    await use_version(rig, RECORDS_VERSION)
+    await job_does_not_start_under_a_lost_marker(rig)
+
+
+async def steps_of_the_end(rig: Rig, op: str) -> list[str]:
+    """Ends a job with `op`, and lists when each release and report begins and ends."""
     steps: list[str] = []
 
     async def slowly(call: Call) -> Json:
-        step = f"{call.verb} {call.body['name']}"
-        steps.append(f"begin {step}")
+        steps.append(f"begin {call.verb} {call.name}")
         await asyncio.sleep(0.2)
-        steps.append(f"end {step}")
+        steps.append(f"end {call.verb} {call.name}")
         return await rig.cluster.answer(call)
 
     guard = await rig.client.take("occurrence", key="k")
     rig.cluster.on("release", slowly)
-    rig.cluster.on("report", slowly)
-    await rig.client.release(guard)
+    on_reports(rig, slowly)
+    success(await rig.client.send(op, guard=guard.id))
     await eventually(lambda: not rig.cluster.table.grants)
-    expected = (f"release {MARKER}", "report job", "release job")
     # A slow attempt may be repeated.
-    assert list(dict.fromkeys(steps)) == [f"{e} {s}" for s in expected for e in ("begin", "end")]
+    return list(dict.fromkeys(steps))
+
+
+def in_turn(*calls: str) -> list[str]:
+    return [f"{edge} {call}" for call in calls for edge in ("begin", "end")]
+
+
+@rule(25, needs="occurrence")
+async def marker_is_released_before_the_report_and_the_name(rig: Rig) -> None:
+    steps = await steps_of_the_end(rig, "release")
+    assert steps == in_turn(f"release {MARKER}", "report job", "release job"), steps
+
+
+@rule(25, needs="reasons")
+async def only_a_failure_is_reported_before_the_releases(rig: Rig) -> None:
+    await use_version(rig, RECORDS_VERSION)
+    steps = await steps_of_the_end(rig, "fail")
+    assert steps[:2] == in_turn("report_attempt job"), steps
+    steps = await steps_of_the_end(rig, "release")
+    assert steps == in_turn(f"release {MARKER}", "report_attempt job", "release job"), steps
 
 
 @rule(25, needs="occurrence")

@@ -19,6 +19,7 @@ import (
 )
 
 type request struct {
+	scheduleFields
 	ID, Guard, Call, Slots           int
 	Op, Name, To, Prefix, Value, Why string
 	Count, Rounds                    int
@@ -57,6 +58,7 @@ type driver struct {
 	guards  sync.Map // by request id
 	leads   sync.Map // by request id
 	stops   sync.Map // the function that cancels a request, by its id
+	runs    sync.Map // the channel for the result of a scheduled run, by its token
 	kit     atomic.Pointer[tenuretest.Server]
 	exiting chan struct{} // closed at the end of stdin
 }
@@ -153,6 +155,10 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return d.cycles(ctx, r), nil
 	case "schedules":
 		return d.schedules(ctx, r), nil
+	case "schedule":
+		return d.schedule(ctx, r)
+	case "finish":
+		return d.finish(r), nil
 	case "once":
 		return d.once(ctx, r, opts)
 	case "occurrence":

@@ -7,6 +7,7 @@ mod lingering;
 mod load;
 mod occurrences;
 mod protocol;
+mod schedules;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -23,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use crate::elections::Candidate;
 use crate::lingering::Lingering;
 use crate::protocol::{Failure, describe, describe_holder, duration, number, stop_margin, text};
+use crate::schedules::Finisher;
 
 /// The object that a release consumes.
 enum Lock {
@@ -49,6 +51,8 @@ struct Driver {
     lingering: Mutex<BTreeMap<u64, Lingering>>,
     stops: Mutex<BTreeMap<u64, CancellationToken>>,
     kits: Mutex<Vec<TestServer>>,
+    /// The runs of all schedules. This map uses their tokens instead.
+    runs: Mutex<BTreeMap<String, Finisher>>,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -56,8 +60,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // This constructor does not connect, so DRIVER_OPEN changes nothing.
     let session = Session::open(Options::from_env()?)?;
     let namespace = Namespace::from_env()?;
-    let (locks, handles, candidates, lingering, stops, kits) = Default::default();
-    let driver = Arc::new(Driver { session, namespace, locks, handles, candidates, lingering, stops, kits });
+    let (locks, handles, candidates, lingering, stops, kits, runs) = Default::default();
+    let driver =
+        Arc::new(Driver { session, namespace, locks, handles, candidates, lingering, stops, kits, runs });
     while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
         let (driver, request): (_, Value) = (driver.clone(), serde_json::from_str(&line?)?);
         tokio::spawn(async move {
@@ -111,6 +116,8 @@ impl Driver {
                 Ok(response)
             }
             "cycles" | "schedules" => self.fan_out(request).await,
+            "schedule" => self.schedule(request).await,
+            "finish" => Ok(self.finish(request)),
             "lead" => self.lead(request).await,
             "occurrence" => self.occurrence(request).await,
             "occurrence_key" => occurrences::key(request),
