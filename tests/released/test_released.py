@@ -25,6 +25,7 @@ from rig import (
 
 from . import surface
 from .exchanges import PROGRAMS, play
+from .job_records import change_job, read_job_records
 from .likeness import missing
 from .member import attempt_command, start_member
 from .write_data import leaseholders, reads, repeat_job, start_cluster, start_restored
@@ -157,6 +158,27 @@ class Data(Released):
         others = [self.start(folder, "--data", f"{folder}/{name}") for name in ("8", "revoked")]
         for new in (self.start(folder / "7"), *others):
             self.assertEqual(new.http("GET", "/v1/tokens")[0], 401)
+
+    def test_older_reports_yield_their_schedule_after_an_upgrade(self) -> None:
+        for archive in ("10/single.tar.gz", "ead7e687/snapshot.tar.gz"):
+            with self.subTest(archive=archive):
+                folder = self.unpack(HERE / "data" / archive)
+                member = self.start(folder)
+                status, refused = member.http(
+                    "POST", "/v1/jobs/pause", {"name": "cron", "paused": True}
+                )
+                self.assertEqual((status, refused["error"]["code"]), (409, "version"))
+                upgrade = attempt_command(member, "members", "upgrade")
+                self.assertEqual(upgrade.returncode, 0, upgrade.stderr)
+                change_job(member, "pause", name="cron", paused=True)
+                member.kill()
+                records = read_job_records(self.start(folder))
+                self.assertEqual(records["cron"]["schedule"], ["0 3 * * *", "UTC"])
+                self.assertTrue(records["cron"]["paused_by"])
+                self.assertNotIn("schedule", records["nightly"])
+                self.assertEqual(
+                    [row["attempts"] for row in records["nightly"]["occurrences"]], [2]
+                )
 
     def test_members_form_their_cluster_again(self) -> None:
         for version in FORMATS:

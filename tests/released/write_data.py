@@ -39,6 +39,7 @@ from rig import (
     until,
 )
 
+from .job_records import fill_job_records, has_job_records, read_job_records
 from .keys import fill_keys, has_keys, read_keys
 from .member import attempt_command, start_member
 from .reclaim import reclaim_keyspaces, reclaim_namespaces, reclaims
@@ -147,6 +148,8 @@ def fill(member: Member) -> None:
             "zone": "UTC",
         }
         call("report", **attempt, token=token, outcome="timed_out", ran_ms=61000)
+    if has_job_records(member):
+        fill_job_records(member)
 
 
 def has_jobs(member: Member) -> bool:
@@ -193,6 +196,8 @@ def reads(member: Member) -> dict[str, Any]:
             # The other fields depend on today's date.
             if schedule := job.get("schedule"):
                 job["schedule"] = [schedule["cron"], schedule["zone"]]
+    if has_job_records(member):
+        answers["job_records"] = read_job_records(member)
     if has_keys(member):
         answers |= read_keys(member)
     if member.ask("/v1/hello")["cluster_version"] >= 10:
