@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use lease::batches::{Batch, Command, Request};
+use lease::job_records::{AttemptDetails, JobChange};
 use lease::{Claim, Entity, Holder, Instance, Key, Name, Namespace, Reason};
 use lease::{RevokeWhen, Seq, Table, Time, Token, Ttl, Value};
 use replica::FrozenState;
@@ -45,7 +46,8 @@ fn main() -> Result<(), Failure> {
     let mut table = Table::new(0);
     batches.iter().for_each(|batch| drop(table.apply_batch(1, batch)));
     let mut batch = Vec::new();
-    batches[0].encode(&mut batch);
+    let requests = batches.iter().flat_map(|batch| batch.requests.clone()).collect();
+    Batch::new(1, Time::ZERO, 10, requests).encode(&mut batch);
     put("batch", &batch)?;
     put("payload", &[&[1], &batch[..]].concat())?;
     let sections: Vec<Vec<u8>> = table.freeze().sections().collect();
@@ -105,8 +107,8 @@ fn segment() -> Vec<u8> {
     [&checkpoint[..], &rest.concat()].concat()
 }
 
-/// Batches that leave held, pinned, revoked, expired and done leases.
-fn batches() -> Result<[Batch; 2], Failure> {
+/// Batches that leave held, pinned, revoked, expired and done leases, and a job.
+fn batches() -> Result<[Batch; 3], Failure> {
     let key = |name| Ok::<Key, Failure>(Key { namespace: Namespace::parse("n")?, name: Name::parse(name)? });
     let claim = |name, ttl| {
         Ok::<Command, Failure>(Command::Claim(Claim {
@@ -134,5 +136,30 @@ fn batches() -> Result<[Batch; 2], Failure> {
         let requests = commands.into_iter().map(|command| Request::new(None, command)).collect();
         Batch::new(1, Time::ZERO.after(Ttl::from_millis(millis)), 10, requests)
     };
-    Ok([at(0, vec![claim("a", 1_000)?, claim("b", 60_000)?, pin, revoke]), at(2_000, upgraded)])
+    Ok([
+        at(0, vec![claim("a", 1_000)?, claim("b", 60_000)?, pin, revoke]),
+        at(2_000, upgraded),
+        at(2_000, job(&key("d")?, Token::from_u64(3))?),
+    ])
+}
+
+/// Commands that give a job a reason, a registration, a pause and a request.
+fn job(key: &Key, token: Token) -> Result<Vec<Command>, Failure> {
+    let occurrence = Name::parse("2026-12-26T03:00")?;
+    let schedule = lease::ScheduleText { cron: Name::parse("0 3 * * *")?, zone: Name::parse("UTC")? };
+    let by = Reason::parse("admin")?;
+    let end = lease::AttemptEnd { outcome: lease::AttemptOutcome::Failed, ran_ms: 5, exit_code: Some(1) };
+    let report =
+        lease::Report { occurrence: occurrence.clone(), started_at_ms: 1, end: Some(end), schedule: None };
+    let mut details = Box::new(AttemptDetails::guess(&report));
+    details.reason = Some(Reason::parse("OSError")?);
+    let change = |change| Command::ChangeJob { key: key.clone(), at_ms: 9, change: Box::new(change) };
+    Ok(vec![
+        Command::Set { version: 1, changes: vec![lease::Change::ClusterVersion(lease::JOB_RECORDS_SINCE)] },
+        Command::ReportAttempt { token, report, details },
+        change(JobChange::Register { schedule, is_respelled: false }),
+        change(JobChange::Pause { by: by.clone() }),
+        change(JobChange::Resume),
+        change(JobChange::Run { occurrence, scheduled_at_ms: 1, by }),
+    ])
 }
