@@ -52,5 +52,9 @@ process.once("SIGTERM", () => {
 });
 await Promise.all([
   election.lead({ restartAfterMs: 2000 }, sweep),
-  client.schedule("billing/report", { cron: "* * * * *", zone: "UTC" }, report),
+  client.schedule(
+    "billing/report",
+    { cron: "* * * * *", zone: "UTC", attempts: 4, retryAfterMs: 5000, finishWithinMs: 20_000 },
+    report,
+  ),
 ]);

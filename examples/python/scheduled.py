@@ -18,7 +18,15 @@ async def report(guard: tenure.Guard) -> None:
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, object]]:
     async with tenure.open() as session:  # The end of this block stops the job.
-        job = session.schedule("billing/report", report, cron="* * * * *", zone="UTC", max_time=30)
+        job = session.schedule(
+            "billing/report",
+            report,
+            cron="* * * * *",
+            zone="UTC",
+            max_time=30,
+            attempts=4,
+            finish_within=20,
+        )
         yield {"job": asyncio.create_task(job)}
 
 

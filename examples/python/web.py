@@ -46,7 +46,16 @@ async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, object]]:
     async with asyncio.TaskGroup() as tasks, tenure.open() as session:
         election = session.election("billing/leader")
         tasks.create_task(election.lead(sweep, restart_after=2))
-        tasks.create_task(session.schedule("billing/report", report, cron="* * * * *", zone="UTC"))
+        job = session.schedule(
+            "billing/report",
+            report,
+            cron="* * * * *",
+            zone="UTC",
+            attempts=4,
+            retry_after=5,
+            finish_within=20,
+        )
+        tasks.create_task(job)
         yield {"session": session, "election": election}
 
 

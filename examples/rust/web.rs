@@ -26,7 +26,11 @@ type Outcome<T = ()> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 async fn main() -> Outcome {
     let session = Session::open(Options::from_env()?)?;
     let election = session.election("billing/leader").restart_after(Duration::from_secs(2));
-    let job = session.schedule("billing/report", "* * * * *", "UTC");
+    let job = session
+        .schedule("billing/report", "* * * * *", "UTC")
+        .attempts(4)
+        .retry_after(Duration::from_secs(5))
+        .finish_within(Duration::from_secs(20));
     let routes = Router::new()
         .route("/charge/{account}", post(handle_charge).with_state(session.clone()))
         .route("/healthz", get(healthz).with_state(election.clone()));

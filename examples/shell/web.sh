@@ -1,7 +1,7 @@
 #!/bin/sh
 # A replica of a service with a leader, a lock in a request, and a scheduled job. See ../web.sql.
 #
-#   web.sh                  runs the leader and the job until SIGTERM
+#   web.sh                  runs the leader and the job until SIGTERM; the job writes to the folder $REPORTS
 #   web.sh charge ACCOUNT   handles one request; let your web server call it
 : "${DATABASE_URL:?set it to postgres://USER@HOST/DATABASE}"
 
@@ -14,7 +14,10 @@ execute() { # statement, value of :'key'
 }
 
 serve() {
-  tenure run --cron '* * * * *' --zone UTC --repeat billing/report -- "$0" report &
+  # With -c, the whole line runs under the lease. A replica that skips the job leaves the archive alone.
+  # shellcheck disable=SC2016
+  SCRIPT=$0 tenure run --cron '* * * * *' --zone UTC --repeat --attempts 4 --retry-after 5s --finish-within 20s \
+    billing/report -c '"$SCRIPT" report | gzip >"${REPORTS:-.}/$TENURE_OCCURRENCE.gz"' &
   job=$!
   trap 'kill $job $!; wait; exit 0' INT TERM
   # `tenure run` exits after one term. This loop does what Restart=always does under systemd.
@@ -36,7 +39,7 @@ case "${1:-serve}" in
     ;;
   # `tenure run` starts these three under their leases.
   sweep) while execute "INSERT INTO sweeps VALUES (:token)"; do sleep 1; done ;;
-  report) execute "INSERT INTO reports VALUES (:'key', :token)" "$TENURE_OCCURRENCE" ;;
+  report) execute "INSERT INTO reports VALUES (:'key', :token) RETURNING *" "$TENURE_OCCURRENCE" ;;
   debit) execute "INSERT INTO charges VALUES (:'key', :token)" "$2" ;;
   *) echo "usage: web.sh [charge ACCOUNT]" >&2 && exit 2 ;;
 esac

@@ -21,7 +21,7 @@ from .history import ACCOUNT, JOB, LEADER, REPLICAS, TTL_SECONDS, Kind
 from .service import Replica, Service
 
 #: After SIGTERM: how long a request stays blocked, and how much longer the leader and the job do.
-#: Some of that work outlasts the 3 s for which `close` waits.
+#: Some of that work outlasts the 3 s for which `close` waits. The job has 20 s more to finish.
 BLOCKED_SECONDS = [(1, 1), (1, 4), (4, 1)]
 #: tests/conformance has the large bursts, which cost too much processor time here.
 BURST = 100

@@ -86,6 +86,8 @@ class History(Span):
     logs: dict[str, str] = field(default_factory=dict)
     #: The exit code of each replica that has exited.
     exits: dict[str, int] = field(default_factory=dict)
+    #: The text of each occurrence's archive. Only the shell's job writes them.
+    archives: dict[str, str] | None = None
 
     def under(self, lease: str) -> list[Section]:
         return [section for section in self.sections if section.lease == lease]

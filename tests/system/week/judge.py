@@ -7,7 +7,7 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 
-from .history import ACCOUNT, JOB, LEADER, REPLICAS, TTL_SECONDS, History, Kind, Section
+from .history import ACCOUNT, JOB, LEADER, TTL_SECONDS, History, Kind, Section
 
 Rule = Callable[[History], Iterator[str]]
 
@@ -65,16 +65,26 @@ def each_occurrence_succeeds(history: History) -> Iterator[str]:
     done = {run.occurrence for run in history.under(JOB) if run.has_succeeded}
     for due in range(math.ceil(history.start / 60) * 60, int(history.end), 60):
         key = time.strftime("%Y-%m-%dT%H:%M", time.gmtime(due))
-        if key not in done and not _is_out_of_attempts(history, due):
+        if key not in done:
             yield f"{key} has not succeeded"
 
 
-def only_interrupted_runs_repeat(history: History) -> Iterator[str]:
+def only_outages_repeat_a_run(history: History) -> Iterator[str]:
+    """An outage can hide a success from the replica or the cluster. A shutdown lets it finish."""
+    outages = [it for it in history.disruptions if it.kind is not Kind.SHUTDOWN]
     for earlier, later in itertools.pairwise(history.under(JOB)):
         is_repeat = earlier.has_succeeded and later.occurrence == earlier.occurrence
         window = (earlier.start, earlier.end + LAG_SECONDS)
-        if is_repeat and not history.was_disrupted(earlier.replica, *window):
+        if is_repeat and not any(outage.touches(*window) for outage in outages):
             yield f"{later} repeats {earlier}"
+
+
+def reports_are_archived(history: History) -> Iterator[str]:
+    if history.archives is None:
+        return
+    for run in history.under(JOB):
+        if run.has_succeeded and run.occurrence not in history.archives.get(run.occurrence, ""):
+            yield f"the archive of {run} lacks its row"
 
 
 def no_request_hangs(history: History) -> Iterator[str]:
@@ -121,13 +131,18 @@ SAFETY: list[Rule] = [
     tokens_rise,
     leader_keeps_its_lease,
     leader_stops_without_the_cluster,
-    only_interrupted_runs_repeat,
+    only_outages_repeat_a_run,
     no_request_hangs,
     requests_succeed,
     replicas_exit_only_on_request,
 ]
 #: After an event, a service gets time to satisfy these.
-LIVENESS: list[Rule] = [leader_returns, each_occurrence_succeeds, failures_are_logged]
+LIVENESS: list[Rule] = [
+    leader_returns,
+    each_occurrence_succeeds,
+    reports_are_archived,
+    failures_are_logged,
+]
 
 
 def violations(history: History, rules: list[Rule]) -> dict[str, list[str]]:
@@ -141,14 +156,6 @@ def _successions(sections: list[Section]) -> Iterator[tuple[Section, Section]]:
         if section.lease in latest:
             yield latest[section.lease], section
         latest[section.lease] = section
-
-
-def _is_out_of_attempts(history: History, due: float) -> bool:
-    """Each replica tries an occurrence once, so an outage of the database can use up all tries."""
-    if not any(outage.touches(due, due + 60) for outage in history.times_of(Kind.DATABASE_DOWN)):
-        return False
-    cause = f"{DATABASE_DOWN}|{JOB_ERROR}"
-    return sum(_explains(log, JOB, cause) for log in history.logs.values()) >= REPLICAS
 
 
 def _explains(log: str, subject: str, cause: str) -> bool:

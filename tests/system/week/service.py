@@ -1,6 +1,7 @@
 """The example `web` of one language: its replicas, its callers and its database."""
 
 import contextlib
+import gzip
 import os
 import signal
 import sys
@@ -76,11 +77,13 @@ class Service:
         self._requests: list[Request] = []
         self._disruptions: list[Disruption] = []
         self._cluster = cluster
+        self._reports = new_folder(stack)
         self._callers = stack.enter_context(ThreadPoolExecutor(CALLERS_MAX))
         self._stack = stack.enter_context(contextlib.ExitStack())
         self._variables = {
             "TENURE_ACCESS_FILE": str(cluster.new_access_file("billing", language)),
             "PATH": f"{BINARIES}:{postgres.programs()}:{os.environ['PATH']}",
+            "REPORTS": str(self._reports),
             # The judge looks for English messages.
             "LC_ALL": "C.UTF-8",
         }
@@ -142,6 +145,13 @@ class Service:
     def logs(self) -> dict[str, str]:
         return {it.name: it.log.read_text(errors="replace") for it in self._replicas}
 
+    def archives(self) -> dict[str, str]:
+        texts = {}
+        for file in self._reports.iterdir():
+            with contextlib.suppress(EOFError):  # A run is writing it.
+                texts[file.stem] = gzip.decompress(file.read_bytes()).decode()
+        return texts
+
     def history(self, start: float, end: float) -> History:
         return History(
             start=start,
@@ -150,6 +160,7 @@ class Service:
             requests=list(self._requests),
             sections=self.database.sections(),
             logs=self.logs(),
+            archives=self.archives() if self.language == "shell" else None,
             disruptions=self._disruptions,
             exits={it.name: it.exit_code for it in self._replicas if it.exit_code is not None},
         )

@@ -13,12 +13,11 @@ from .database import FLAGS, AuditedDatabase
 from .history import ACCOUNT, JOB, LEADER, Disruption, History, Kind, Request, Section
 
 RULES = judge.SAFETY + judge.LIVENESS
-JOB_REFUSED = f"{JOB} failed: connection refused\n"
 Change = Callable[[History], object]
 
 
 def good() -> History:
-    """It uses every excuse. The outage of the database costs the occurrence at 120 s."""
+    """It uses every excuse. The outage of the database repeats the occurrence at 120 s."""
     return History(
         start=1,
         end=175,
@@ -29,11 +28,12 @@ def good() -> History:
             Section(f"{ACCOUNT}x", "b", 3, start=11, end=12),
             Section(JOB, "b", 4, "1970-01-01T00:01", judge.JOB_ERROR, start=60, end=60),
             Section(JOB, "a", 5, "1970-01-01T00:01", start=61, end=63),
-            Section(JOB, "c", 6, "1970-01-01T00:01", start=64, end=66),
+            Section(JOB, "c", 6, "1970-01-01T00:02", start=120, end=122),
             Section(LEADER, "b", 7, start=65, end=66),
             Section(LEADER, "c", 8, start=130, end=131),
             Section(LEADER, "c", 8, start=160, end=161),
             Section(LEADER, "d", 10, start=176, end=177),
+            Section(JOB, "d", 9, "1970-01-01T00:02", start=135, end=137),
         ],
         requests=[
             Request("a", "x", 200, start=10, end=11),
@@ -41,16 +41,17 @@ def good() -> History:
         ],
         disruptions=[
             Disruption(Kind.SHUTDOWN, "a", start=62, end=64),
-            Disruption(Kind.DATABASE_DOWN, start=118, end=128),
+            Disruption(Kind.DATABASE_DOWN, start=122, end=128),
             Disruption(Kind.CLUSTER_DOWN, start=150, end=170),
         ],
         logs={
             "a": "",
-            "b": f"{JOB}: {judge.JOB_ERROR}\n{LEADER}: ECONNREFUSED\ny failed: why\n{JOB_REFUSED}",
-            "c": f"{JOB_REFUSED}{LEADER} is lost: no extend succeeded\n",
-            "d": JOB_REFUSED,
+            "b": f"{JOB}: {judge.JOB_ERROR}\n{LEADER}: ECONNREFUSED\ny failed: why\n",
+            "c": f"{LEADER} is lost: no extend succeeded\n",
+            "d": "",
         },
         exits={"a": 0},
+        archives={key: f"{key} | 5" for key in ("1970-01-01T00:01", "1970-01-01T00:02")},
     )
 
 
@@ -67,16 +68,22 @@ def erase(replica: str, text: str) -> Change:
 
 
 CHANGES: dict[judge.Rule, list[Change]] = {
-    judge.sections_do_not_overlap: [section(0, end=4.1), section(2, end=12), section(5, end=65)],
+    judge.sections_do_not_overlap: [section(0, end=4.1), section(2, end=12), section(4, end=62)],
     judge.tokens_rise: [section(3, token=1), section(3, token=2), section(7, token=1)],
     judge.leader_keeps_its_lease: [section(1, token=2)],
     judge.leader_stops_without_the_cluster: [section(9, start=169, end=170), section(9, token=9)],
     judge.leader_returns: [section(10, start=174), section(10, error="aborted")],
     judge.each_occurrence_succeeds: [
         lambda history: setattr(history, "start", 0),
-        erase("d", JOB_REFUSED),
+        lambda history: [section(index, error="shutting down")(history) for index in (6, 11)],
     ],
-    judge.only_interrupted_runs_repeat: [section(4, error=""), section(5, replica="d")],
+    judge.only_outages_repeat_a_run: [
+        section(4, error=""),
+        section(6, occurrence="1970-01-01T00:01"),
+    ],
+    judge.reports_are_archived: [
+        lambda history: setattr(history, "archives", dict.fromkeys(history.archives or {}, ""))
+    ],
     judge.no_request_hangs: [request(0, end=70), request(1, seconds_max=1)],
     judge.requests_succeed: [request(0, status=0), request(1, status=200)],
     judge.replicas_exit_only_on_request: [
