@@ -40,6 +40,14 @@ def reporting(lines: Callable[[], Iterable[str]]) -> Iterator[None]:
         raise
 
 
+def _call(test: Callable[..., object], arguments: dict[str, Any]) -> object:
+    try:
+        return test(**arguments)
+    except TimeoutError as error:
+        # asyncio would replace it by a copy without its traceback and its notes.
+        raise AssertionError(error) from error
+
+
 class Loop:
     """An event loop in its own thread, so that it also runs while pytest reports a result."""
 
@@ -81,7 +89,7 @@ def overlapping(
             if inspect.iscoroutinefunction(item.obj):
                 await item.obj(**arguments[item])
             else:
-                result = await asyncio.to_thread(item.obj, **arguments[item])
+                result = await asyncio.to_thread(_call, item.obj, arguments[item])
                 assert result is None, "a test must not return a value or be a generator"
 
     async def start() -> dict[pytest.Function, asyncio.Task[None]]:
