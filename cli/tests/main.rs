@@ -26,6 +26,7 @@ mod queue;
 mod reload;
 mod run;
 mod rust_client;
+mod rust_schedules;
 mod status;
 mod store_usage;
 mod test_server;

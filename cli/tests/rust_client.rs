@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 const NAME: &str = "billing/1";
 
-async fn start() -> (TestServer, Session) {
+pub(crate) async fn start() -> (TestServer, Session) {
     let server = TestServer::start_program(binary()).unwrap();
     let session = server.session().await.unwrap().with_deadline(Duration::from_secs(30));
     (server, session)
@@ -24,7 +24,7 @@ fn election(session: &Session, holder: &str) -> Election {
     session.election(NAME).namespace("default").holder(holder).ttl(Duration::from_secs(300))
 }
 
-async fn in_time<T>(future: impl Future<Output = T>) -> T {
+pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), future).await.expect("timed out")
 }
 

@@ -1,10 +1,12 @@
 //! Lets jobs, and the running calls of `Election::lead`, end before their session closes.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Notify;
+
+use crate::clock::millis;
 
 /// How long closing waits for them. Their leases are then left to expire.
 const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -15,6 +17,8 @@ pub(crate) struct Closing {
     is_requested: AtomicBool,
     /// The number of live [`Registration`]s.
     registered: AtomicUsize,
+    /// The longest time that a schedule gives its work before it cancels it.
+    finish_within_ms: AtomicU64,
     /// Notified when the request is made, and when the last registration ends after that.
     changed: Notify,
 }
@@ -27,6 +31,11 @@ impl Closing {
     pub(crate) fn register(self: &Arc<Self>) -> Registration {
         self.registered.fetch_add(1, Ordering::SeqCst);
         Registration(Arc::clone(self))
+    }
+
+    /// Lets closing wait longer, for work that is cancelled only after this time.
+    pub(crate) fn allow(&self, finish_within: Duration) {
+        self.finish_within_ms.fetch_max(millis(finish_within), Ordering::SeqCst);
     }
 
     /// Whether the program has begun to close the session.
@@ -44,9 +53,10 @@ impl Closing {
         self.is_requested.store(true, Ordering::SeqCst);
         self.changed.notify_waiters();
         let ended = self.until(|| self.registered.load(Ordering::SeqCst) == 0);
+        let finish_within = Duration::from_millis(self.finish_within_ms.load(Ordering::SeqCst));
         // The timer is created only if it is needed, so that other programs can close a session
         // outside the runtime.
-        let timeout = async { tokio::time::sleep(STEP_DOWN_TIMEOUT).await };
+        let timeout = async { tokio::time::sleep(finish_within + STEP_DOWN_TIMEOUT).await };
         tokio::select! {
             biased;
             () = ended => {}

@@ -52,6 +52,14 @@ impl LossReason {
         }
     }
 
+    /// The reason in the report of a job. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub fn summary(&self) -> &'static str {
+        let is_revoked =
+            matches!(self, LossReason::Revoked { .. }) || self.end().is_some_and(|end| end.why == "revoked");
+        if is_revoked { "revoked" } else { "lease lost" }
+    }
+
     /// The operator's reason for a revoke.
     pub fn reason(&self) -> Option<&str> {
         match self {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::future::poll_fn;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
@@ -187,6 +188,13 @@ impl Session {
         self.shared.mailbox.cluster()
     }
 
+    /// Whether the cluster is known to have the calls of version 12. An old member could not parse
+    /// them, and would fail the other calls in flight. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub fn has_job_records(&self) -> bool {
+        self.shared.mailbox.cluster_version.load(Ordering::Relaxed) >= api::rules::JOB_RECORDS_SINCE
+    }
+
     /// The current time on the session's clock, for comparison with [`Grant::safe_until`]. In a
     /// forked child it is the maximum time, at which every belief has ended.
     pub fn now(&self) -> Instant {
@@ -271,6 +279,7 @@ impl Session {
     ///
     /// It first cancels each [`Job`](crate::Job) and [`Election::lead`](crate::Election::lead), and
     /// gives them up to 3 s to end their work and to release their leases.
+    /// [`Schedule::finish_within`](crate::Schedule::finish_within) adds to that time.
     pub async fn close(self) {
         if !self.shared.mailbox.origin.is_inherited() {
             self.shared.closing.request().await;

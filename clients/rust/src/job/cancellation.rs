@@ -7,12 +7,14 @@ use api::rules::Quoted;
 use api::wire::{Code, Problem};
 
 use super::end::JobEnd;
+use crate::clock::millis;
 use crate::{Error, LossReason, Unavailable};
 
 #[derive(Clone, Debug)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     /// A lease is lost, or within the stop margin.
     Loss(LossReason),
+    /// The session closes, or a schedule shuts down.
     Close,
     /// The job has run for this long, which is its limit.
     MaxTime(Duration),
@@ -36,6 +38,21 @@ impl Cause {
     /// How a job with this cancellation is reported.
     pub(super) fn end(&self) -> JobEnd {
         if matches!(self, Cause::MaxTime(_)) { JobEnd::TIMED_OUT } else { JobEnd::TERMINATED }
+    }
+
+    /// The reason in a report.
+    pub(crate) fn summary(&self) -> String {
+        match self {
+            Cause::Loss(why) => why.summary().to_owned(),
+            Cause::Close => "shutdown".to_owned(),
+            Cause::MaxTime(limit) => {
+                let limit = millis(*limit);
+                let units = [(3_600_000, "h"), (60_000, "m"), (1_000, "s")];
+                let (length, unit) =
+                    units.into_iter().find(|(length, _)| limit.is_multiple_of(*length)).unwrap_or((1, "ms"));
+                format!("time limit of {}{unit}", limit / length)
+            }
+        }
     }
 
     pub(super) fn reason(self) -> LossReason {

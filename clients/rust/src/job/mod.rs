@@ -8,12 +8,14 @@
 //!   release the marker ──▶ report the outcome ──▶ release the job's lease
 //! ```
 //!
-//! The report needs a grant of the job's lease, so that lease is released last.
+//! The report needs a grant of the job's lease, so that lease is released last. From cluster
+//! version 12, a failure is reported first, so that it counts when the next waiter asks to start.
 
-mod cancellation;
+pub(crate) mod cancellation;
 mod end;
 pub(crate) mod release;
 pub(crate) mod reporter;
+pub(crate) mod time_limit;
 pub(crate) mod wait;
 
 use std::future::poll_fn;
@@ -27,6 +29,7 @@ use futures_util::FutureExt as _;
 use self::cancellation::{Cancellation, Cause};
 pub use self::end::{JobEnd, JobReceipt};
 use self::reporter::Reporter;
+use self::time_limit::TimeLimit;
 use crate::closing::Registration;
 use crate::stop_margin::StopMargin;
 use crate::{Error, Grant, Guard, Instant, Loss, LossReason, Period};
@@ -71,12 +74,11 @@ pub(crate) struct Attempt {
     pub(crate) key: String,
     /// The length of the marker's cooldown.
     pub(crate) remember: Duration,
+    /// `None` if the cluster keeps no reports. Declared before `marker`, because a drop is a failure.
+    pub(crate) reporter: Option<Reporter>,
     /// `None` if the marker's cooldown has started before the job.
     pub(crate) marker: Option<Guard>,
-    /// `None` if the cluster keeps no reports.
-    pub(crate) reporter: Option<Reporter>,
-    /// The longest run time, and when the job reaches it.
-    pub(crate) max_time: Option<(Duration, Instant)>,
+    pub(crate) max_time: Option<TimeLimit>,
 }
 
 impl Job {
@@ -93,7 +95,7 @@ impl Job {
         if let Some(marker) = &mut attempt.marker {
             marker.reserve();
         }
-        let cancellation = attempt.reporter.as_ref().map(|it| it.cancellation.clone()).unwrap_or_default();
+        let cancellation = attempt.reporter.as_mut().map(Reporter::begin_job).unwrap_or_default();
         Job::new(Kind::Occurrence(Box::new(attempt)), guard, margin, cancellation)
     }
 
@@ -179,11 +181,19 @@ impl Job {
     /// is reached, or the session is closing. Once it
     /// has resolved, [`Job::finish`] fails. The future is cancel safe and does not borrow the job.
     pub fn cancelled(&self) -> impl Future<Output = LossReason> + Send + use<> {
+        let closing = self.session.shared.closing.clone();
+        self.cancelled_by(async move { closing.requested().await }).map(Cause::reason)
+    }
+
+    /// Like [`Job::cancelled`], with `shutdown` in place of the session's closing.
+    pub(crate) fn cancelled_by<F: Future<Output = ()>>(
+        &self,
+        shutdown: F,
+    ) -> impl Future<Output = Cause> + use<F> {
         let reached = |guard: &Guard| self.margin.reached(guard.grant().clone());
         let margin = first(reached(&self.guard), self.marker().map(reached));
         let lost = self.lost();
         let overrun = self.overrun();
-        let closing = self.session.shared.closing.clone();
         let cancellation = self.cancellation.clone();
         async move {
             // This needs no waker, because `lost` wakes the task at each check of the clock.
@@ -195,10 +205,10 @@ impl Job {
                 loss = lost => Cause::Loss(loss.why),
                 cause = delivered => cause,
                 () = margin => Cause::Loss(LossReason::Expired),
-                () = closing.requested() => Cause::Close,
+                () = shutdown => Cause::Close,
             };
             cancellation.deliver(cause.clone());
-            cause.reason()
+            cause
         }
     }
 
@@ -216,7 +226,8 @@ impl Job {
 
     /// A check of the longest run time that does not borrow the job.
     fn overrun(&self) -> impl Fn() -> Option<Cause> + Send + Sync + use<> {
-        let max_time = self.attempt().and_then(|attempt| attempt.max_time);
+        let max_time = self.attempt().and_then(|attempt| attempt.max_time.as_ref());
+        let max_time = max_time.map(|limit| (limit.length, limit.ends));
         let clock = self.session.shared.clock.clone();
         move || max_time.filter(|(_, end)| clock.now() >= *end).map(|(limit, _)| Cause::MaxTime(limit))
     }
@@ -243,23 +254,37 @@ impl Job {
     }
 
     /// The general form of [`Job::finish`] and [`Job::fail`].
-    pub async fn end(mut self, end: JobEnd) -> JobReceipt {
-        let Some(cause) = self.cancellation.cause() else { return self.record(end).await };
-        let stopped = cause.end();
-        if end.outcome != JobEnd::SUCCEEDED.outcome {
-            return self.record(JobEnd { outcome: stopped.outcome, ..end }).await;
-        }
-        let cooldown = Err(cause.error(self.grant().name()));
-        JobReceipt { cooldown, ..self.record(stopped.exit_code(end.exit_code)).await }
+    pub async fn end(self, end: JobEnd) -> JobReceipt {
+        self.end_with_reason(end, None).await
     }
 
-    async fn record(&mut self, end: JobEnd) -> JobReceipt {
+    /// Like [`Job::end`], and reports why the job did not succeed. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub async fn end_with_reason(mut self, end: JobEnd, reason: Option<String>) -> JobReceipt {
+        let Some(cause) = self.cancellation.cause() else { return self.record(end, reason).await };
+        if let (Cause::MaxTime(_), Some(Attempt { max_time: Some(limit), .. })) = (cause, self.attempt()) {
+            limit.log_end(self.session.now());
+        }
+        let reason = Some(match (cause, self.ending()) {
+            // A revoked grant reaches its stop margin, which looks like an expiry.
+            (Cause::Loss(LossReason::Expired), Some(why)) => why.summary().to_owned(),
+            _ => cause.summary(),
+        });
+        let stopped = cause.end();
+        if end.outcome != JobEnd::SUCCEEDED.outcome {
+            return self.record(JobEnd { outcome: stopped.outcome, ..end }, reason).await;
+        }
+        let cooldown = Err(cause.error(self.grant().name()));
+        JobReceipt { cooldown, ..self.record(stopped.exit_code(end.exit_code), reason).await }
+    }
+
+    async fn record(&mut self, end: JobEnd, reason: Option<String>) -> JobReceipt {
         match &mut self.kind {
             Kind::Periodic { period, held_before } => {
                 let cooldown = period.cooldown(self.guard.held_for().saturating_sub(*held_before));
                 release_once(&self.guard, end.is_done.then_some(cooldown)).await
             }
-            Kind::Occurrence(attempt) => attempt.end(&self.guard, end).await,
+            Kind::Occurrence(attempt) => attempt.end(&self.guard, end, reason).await,
         }
     }
 
@@ -279,9 +304,15 @@ impl Deref for Job {
 }
 
 impl Attempt {
-    async fn end(&mut self, guard: &Guard, end: JobEnd) -> JobReceipt {
+    async fn end(&mut self, guard: &Guard, end: JobEnd, reason: Option<String>) -> JobReceipt {
+        // A slow release does not count against the limit.
+        self.max_time = None;
         if let Some(reporter) = &mut self.reporter {
-            reporter.stop(end);
+            reporter.stop(end, reason);
+        }
+        let has_failed = !end.is_done && end.outcome != JobEnd::TERMINATED.outcome;
+        if let Some(reporter) = self.reporter.take_if(|_| has_failed && guard.session.has_job_records()) {
+            reporter.report_end().await;
         }
         let (cooldown, has_responded) = match &self.marker {
             Some(marker) => {

@@ -1,22 +1,23 @@
 //! Reports the start and the end of an occurrence's run, for `tenure jobs` and the dashboard.
 //!
-//! A report is for display only. It takes at most one request timeout, and its failure never
-//! changes the result of a call.
+//! The cluster paces attempts by the reports, but they exclude no run. A report takes at most one
+//! request timeout, and its failure never changes the result of a call.
 
-use api::calls::Call;
+use std::time::Duration;
+
+use api::calls::{Call, ReportAttempt};
 use api::rules::Quoted;
 use api::wire::{self, Code, JOBS_CLUSTER_VERSION, SCHEDULES_CLUSTER_VERSION};
-use chrono::Utc;
 use tokio::sync::oneshot;
 
-use super::cancellation::Cancellation;
+use super::cancellation::{Cancellation, Cause};
 use super::end::JobEnd;
-use crate::clock::millis;
+use crate::clock::{millis, wall_ms};
 use crate::machine::steps::Request;
 use crate::mailbox::{CallMode, Command};
-use crate::{Error, Grant, Guard, Instant, Session, warning};
+use crate::{Error, Grant, Guard, Instant, LossReason, Session, warning};
 
-/// A run whose end is still to be reported. Dropping it reports a failure in the background.
+/// A run whose end is still to be reported. Dropping it reports that end in the background.
 #[derive(Debug)]
 pub(crate) struct Reporter {
     session: Session,
@@ -26,9 +27,11 @@ pub(crate) struct Reporter {
     /// Whether the cluster knows the outcomes of timeouts.
     has_timeouts: bool,
     /// Shared with the job.
-    pub(super) cancellation: Cancellation,
+    cancellation: Cancellation,
+    /// Whether a drop is the program's way to fail. Otherwise a shutdown has dropped the call.
+    fails_on_drop: bool,
     /// The next report. `None` once the end has been sent.
-    report: Option<wire::Report>,
+    report: Option<ReportAttempt>,
 }
 
 impl Reporter {
@@ -37,7 +40,7 @@ impl Reporter {
     pub(crate) async fn start(
         welcome: &wire::Welcome,
         guard: &Guard,
-        subject: wire::Report,
+        subject: ReportAttempt,
     ) -> Option<Reporter> {
         let reporter = Reporter::new(welcome, guard, subject)?;
         reporter.send(reporter.report.clone()?).await;
@@ -45,39 +48,49 @@ impl Reporter {
     }
 
     /// Reports that the holder of a marker has waited for the job's lease in vain.
-    pub(crate) async fn wait_timed_out(welcome: &wire::Welcome, marker: &Guard, subject: wire::Report) {
-        let end = wire::Report { outcome: Some("wait_timed_out".to_owned()), ran_ms: Some(0), ..subject };
+    pub(crate) async fn wait_timed_out(welcome: &wire::Welcome, marker: &Guard, mut subject: ReportAttempt) {
+        subject.report.outcome = Some("wait_timed_out".to_owned());
+        subject.report.ran_ms = Some(0);
         if welcome.cluster_version >= Some(SCHEDULES_CLUSTER_VERSION)
-            && let Some(reporter) = Reporter::new(welcome, marker, end)
+            && let Some(reporter) = Reporter::new(welcome, marker, subject)
         {
             reporter.report_end().await;
         }
     }
 
-    /// `subject` names the job, its occurrence and its schedule.
-    fn new(welcome: &wire::Welcome, guard: &Guard, subject: wire::Report) -> Option<Reporter> {
+    /// `subject` names the job, its occurrence, its schedule and its limits.
+    fn new(welcome: &wire::Welcome, guard: &Guard, mut subject: ReportAttempt) -> Option<Reporter> {
         welcome.cluster_version.filter(|version| *version >= JOBS_CLUSTER_VERSION)?;
         let (session, grant) = (guard.session.clone(), guard.grant().clone());
-        let report = wire::Report {
-            namespace: grant.namespace().to_owned(),
-            token: grant.token(),
-            instance: Some(grant.instance()),
-            started_at_ms: Utc::now().timestamp_millis().try_into().unwrap_or_default(),
-            ..subject
-        };
+        subject.report.namespace = grant.namespace().to_owned();
+        subject.report.token = grant.token();
+        subject.report.instance = Some(grant.instance());
+        subject.report.started_at_ms = wall_ms();
         Some(Reporter {
             has_timeouts: welcome.cluster_version >= Some(SCHEDULES_CLUSTER_VERSION),
             started: session.now(),
             session,
             grant,
             cancellation: Cancellation::default(),
-            report: Some(report),
+            fails_on_drop: false,
+            report: Some(subject),
         })
     }
 
+    /// Notes that the job begins, and returns its cancellation.
+    pub(super) fn begin_job(&mut self) -> Cancellation {
+        // A schedule reports the failures of its work explicitly.
+        self.fails_on_drop = self.report.as_ref().is_some_and(|it| it.report.cron.is_none());
+        self.cancellation.clone()
+    }
+
     /// Records the end now, so that a slow release does not count as part of the run.
-    pub(crate) fn stop(&mut self, end: JobEnd) {
-        if let Some(report) = self.report.as_mut().filter(|report| report.outcome.is_none()) {
+    pub(crate) fn stop(&mut self, end: JobEnd, reason: Option<String>) {
+        if let Some(attempt) = self.report.as_mut().filter(|it| it.report.outcome.is_none()) {
+            let limit = attempt.max_time_ms.filter(|_| end.outcome == JobEnd::TIMED_OUT.outcome);
+            attempt.reason =
+                reason.or(limit.map(|limit| Cause::MaxTime(Duration::from_millis(limit)).summary()));
+            let report = &mut attempt.report;
             let is_known = self.has_timeouts || end.outcome != JobEnd::TIMED_OUT.outcome;
             report.outcome = Some(if is_known { end } else { JobEnd::TERMINATED }.outcome.to_owned());
             report.ran_ms = Some(millis(self.started.until(self.session.now())));
@@ -92,9 +105,17 @@ impl Reporter {
         }
     }
 
-    async fn send(&self, report: wire::Report) {
-        let what = if report.outcome.is_some() { "end" } else { "start" };
-        match self.session.execute(Call::Report(report), self.session.deadline).await {
+    fn call(&self, attempt: ReportAttempt) -> Call {
+        if self.session.has_job_records() {
+            Call::ReportAttempt(attempt)
+        } else {
+            Call::Report(*attempt.report)
+        }
+    }
+
+    async fn send(&self, attempt: ReportAttempt) {
+        let what = if attempt.report.outcome.is_some() { "end" } else { "start" };
+        match self.session.execute(self.call(attempt), self.session.deadline).await {
             Ok(_) => {}
             // The cluster is older than reports.
             Err(Error::Refused(it))
@@ -109,13 +130,17 @@ impl Reporter {
 
 impl Drop for Reporter {
     fn drop(&mut self) {
-        let end = if self.grant.is_held() { JobEnd::FAILED } else { JobEnd::TERMINATED };
-        self.stop(self.cancellation.cause().map_or(end, |cause| cause.end()));
+        let loss = || Cause::Loss(self.grant.validity.over().unwrap_or(LossReason::Expired));
+        match self.cancellation.cause().cloned().or_else(|| (!self.grant.is_held()).then(loss)) {
+            Some(cause) => self.stop(cause.end(), Some(cause.summary())),
+            None if !self.fails_on_drop => self.stop(JobEnd::TERMINATED, Some(Cause::Close.summary())),
+            None => self.stop(JobEnd::FAILED, std::thread::panicking().then(|| "panic".to_owned())),
+        }
         let Some(report) = self.report.take() else { return };
         let (session, mailbox) = (&self.session, &self.session.shared.mailbox);
         mailbox.post(Command::Ask {
             op: mailbox.next_op(),
-            ask: Request::Call(Call::Report(report)),
+            ask: Request::Call(self.call(report)),
             mode: CallMode::Immediate,
             ends: Some(session.now().after(session.deadline)),
             answer: oneshot::channel().0,

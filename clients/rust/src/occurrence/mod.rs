@@ -10,26 +10,37 @@
 //! ```
 //!
 //! The marker keeps an occurrence from succeeding twice. `NAME` keeps occurrences from
-//! overlapping, and gives the fencing token. `job` describes the end of a run.
+//! overlapping, and gives the fencing token. `job` describes the end of a run. A runner with a
+//! schedule also needs a `verdict` before it reports the start.
 
 mod at_most_once;
 mod options;
 mod other_unit;
+mod verdict;
 
 use std::time::Duration;
 
+use api::calls::{GetPlan, ReportAttempt, StartVerdict};
 use api::rules::Quoted;
 use api::wire::{self, Code, Problem, Span};
 
 pub use self::options::{OnceOptions, marker_name};
+use crate::clock::millis;
+use crate::job::cancellation::Cause;
 use crate::job::reporter::Reporter;
+use crate::job::time_limit::TimeLimit;
 use crate::job::wait::{Wait, Waiter};
 use crate::job::{Attempt, release};
 use crate::period::is_done;
-use crate::{Acquire, Error, Guard, Job, JobEnd, Once, Session, TimeUnit};
+use crate::retry::Retry;
+use crate::warning::warn;
+use crate::{Acquire, Error, Guard, Job, JobEnd, LossReason, Once, Session, TimeUnit, Unknown};
 
 /// The default of [`OnceOptions::remember`] for [`Session::once_for`].
 const REMEMBER_DEFAULT: Duration = Duration::from_hours(30 * 24);
+
+/// The job, or the verdict that forbids its start. No lease is held after a verdict.
+type Start = Result<Once, StartVerdict>;
 
 impl Session {
     /// Like [`Session::once_for`], with the [key](TimeUnit::current_key) of the current day, week,
@@ -72,15 +83,31 @@ impl Session {
         self.once_in(None, acquire, key, options).await
     }
 
-    /// Like [`Session::once_for`], and reports the schedule of `plan`. Only for the `tenure` command.
+    /// Like [`Session::once_for`], and reports the schedule of `plan`.
     #[doc(hidden)]
     pub async fn once_in(
         &self,
         plan: Option<&wire::SchedulePlan>,
-        mut acquire: Acquire,
+        acquire: Acquire,
         key: &str,
         options: OnceOptions,
     ) -> Result<Once, Error> {
+        self.once_if_permitted(None, plan, acquire, key, options)
+            .await?
+            .map_err(|_| crate::session::unexpected())
+    }
+
+    /// Like [`Session::once_in`], and asks whether `runner` may start. If that repeats, its wait for
+    /// the marker ends with the verdict `running`, not with an error. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub async fn once_if_permitted(
+        &self,
+        runner: Option<&GetPlan>,
+        plan: Option<&wire::SchedulePlan>,
+        mut acquire: Acquire,
+        key: &str,
+        options: OnceOptions,
+    ) -> Result<Start, Error> {
         let marker = marker_name(&acquire.name, key)?;
         let remember = options.remember.unwrap_or(REMEMBER_DEFAULT);
         options::check_range(remember)?;
@@ -94,12 +121,12 @@ impl Session {
             acquire.holder = self.default_holder().await?;
         }
         let marker = Acquire { name: marker, value: None, ..acquire.clone() };
-        let request = Request { wait, welcome, acquire, marker, key, remember, options, plan };
+        let request = Request { wait, welcome, acquire, marker, key, remember, options, runner, plan };
         // A close must leave this call time to release a lease that it has won.
         let _registration = self.shared.closing.register();
         loop {
             if let Some(once) = request.try_to_start().await? {
-                if let (Once::Done(_), Some(unit)) = (&once, options.unit) {
+                if let (Ok(Once::Done(_)), Some(unit)) = (&once, options.unit) {
                     other_unit::warn_if_reported(self, &request.welcome, &request.acquire, unit, key).await;
                 }
                 return Ok(once);
@@ -126,15 +153,20 @@ struct Request<'a> {
     key: &'a str,
     remember: Duration,
     options: OnceOptions,
+    /// The request of a runner with a schedule, and the cluster's reply.
+    runner: Option<&'a GetPlan>,
     plan: Option<&'a wire::SchedulePlan>,
 }
 
 impl Request<'_> {
     /// Returns `None` if a lease is lost or within the stop margin before the start, or if the session
     /// is closing. Dropping the guards then releases what is left.
-    async fn try_to_start(&self) -> Result<Option<Once>, Error> {
+    async fn try_to_start(&self) -> Result<Option<Start>, Error> {
         let marker = match self.wait.hold(&self.marker, Waiter::Call).await {
-            Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Some(Once::Done(refusal))),
+            Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Some(Ok(Once::Done(refusal)))),
+            Err(error) if self.repeats() && is_still_held(&error) => {
+                return Ok(Some(Err(verdict::local("running"))));
+            }
             result => result?,
         };
         let result = tokio::select! {
@@ -145,8 +177,7 @@ impl Request<'_> {
         let guard = match result {
             Ok(guard) => guard,
             Err(error) => {
-                let has_timed_out = matches!(&error, Error::Refused(it) | Error::Unknown(crate::Unknown { last: Some(it), .. }) if it.code == Code::StillHeld);
-                if has_timed_out {
+                if is_still_held(&error) {
                     Reporter::wait_timed_out(&self.welcome, &marker, self.subject()).await;
                 }
                 // Wait for the response, because a program often exits after an error.
@@ -154,38 +185,78 @@ impl Request<'_> {
                 return Err(self.explain_cooldown(error));
             }
         };
+        if let Some((runner, due)) = self.runner.zip(self.plan.and_then(|plan| plan.due.as_ref())) {
+            let objection = tokio::select! {
+                biased;
+                _ = marker.until_ending() => return Ok(None),
+                _ = guard.until_ending() => return Ok(None),
+                result = verdict::objection(&guard.session, runner, due) => result,
+            };
+            if let Some(objection) = objection.transpose() {
+                let _ = tokio::join!(release::while_held(&guard), release::while_held(&marker));
+                return match objection {
+                    Ok(verdict) => Ok(Some(Err(verdict))),
+                    Err(error) => self.pause_without_verdict(error).await.map(|()| None),
+                };
+            }
+        }
+        Ok(self.start(marker, guard).await?.map(|job| Ok(Once::Due(job))))
+    }
+
+    fn repeats(&self) -> bool {
+        self.runner.is_some_and(|runner| runner.repeat)
+    }
+
+    /// A scheduler gets the occurrence again with a later plan. A single run must try again itself.
+    async fn pause_without_verdict(&self, error: Error) -> Result<(), Error> {
+        if self.repeats() || self.wait.left() == Some(Duration::ZERO) {
+            return Err(error);
+        }
+        Retry::default().pause(error.clone()).await?;
+        warn(&format!("job {} waits for the cluster: {error}", Quoted(&self.acquire.name)));
+        Ok(())
+    }
+
+    /// Reports the start. Returns `None` as [`Request::try_to_start`] does.
+    async fn start(&self, marker: Guard, guard: Guard) -> Result<Option<Job>, Error> {
         let reporter = Reporter::start(&self.welcome, &guard, self.subject()).await;
         let (key, remember) = (self.key.to_owned(), self.remember);
         let mut attempt = Attempt { key, remember, marker: Some(marker), reporter, max_time: None };
-        let can_start =
-            |guard: &Guard| !self.options.margin.is_reached(guard.grant()) && guard.ending().is_none();
-        if guard.session.shared.closing.is_requested()
-            || !attempt.marker.iter().chain([&guard]).all(can_start)
-        {
+        let loss = |guard: &Guard| {
+            guard.ending().or(self.options.margin.is_reached(guard.grant()).then_some(LossReason::Expired))
+        };
+        let loss = attempt.marker.iter().chain([&guard]).find_map(loss).map(Cause::Loss);
+        if let Some(cause) = loss.or(guard.session.shared.closing.is_requested().then_some(Cause::Close)) {
             if let Some(reporter) = &mut attempt.reporter {
-                reporter.stop(JobEnd::TERMINATED);
+                reporter.stop(JobEnd::TERMINATED, Some(cause.summary()));
             }
             return Ok(None);
         }
         if let Some(marker) = attempt.marker.take_if(|_| self.options.at_most_once)
             && let Err(error) = at_most_once::mark_as_done(&marker, &guard, self.key, self.remember).await
         {
-            let _ = Job::occurrence(guard, attempt, self.options.margin).end(JobEnd::TERMINATED).await;
+            let job = Job::occurrence(guard, attempt, self.options.margin);
+            let _ = job.end_with_reason(JobEnd::TERMINATED, Some("start not confirmed".to_owned())).await;
             return Err(error);
         }
-        attempt.max_time = self.options.max_time.map(|limit| (limit, guard.session.now().after(limit)));
-        Ok(Some(Once::Due(Job::occurrence(guard, attempt, self.options.margin))))
+        attempt.max_time = self.options.max_time.map(|limit| TimeLimit::start(&guard, self.key, limit));
+        Ok(Some(Job::occurrence(guard, attempt, self.options.margin)))
     }
 
     /// What all reports of this call have in common.
-    fn subject(&self) -> wire::Report {
-        wire::Report {
+    fn subject(&self) -> ReportAttempt {
+        let mut subject = ReportAttempt::default();
+        subject.max_time_ms = self.options.max_time.map(millis);
+        subject.attempts = self.runner.and_then(|runner| runner.attempts);
+        subject.once_each = self.options.unit.is_some();
+        *subject.report = wire::Report {
             name: self.acquire.name.clone(),
             occurrence: self.key.to_owned(),
             cron: self.plan.map(|plan| plan.cron.clone()),
             zone: self.plan.map(|plan| plan.zone.clone()),
             ..wire::Report::default()
-        }
+        };
+        subject
     }
 
     /// A cooldown of `NAME` says nothing about this occurrence, but its message says "done".
@@ -205,4 +276,12 @@ impl Request<'_> {
             error => error,
         }
     }
+}
+
+/// Whether another holder has outlasted the wait.
+fn is_still_held(error: &Error) -> bool {
+    let (Error::Refused(problem) | Error::Unknown(Unknown { last: Some(problem), .. })) = error else {
+        return false;
+    };
+    problem.code == Code::StillHeld
 }

@@ -17,7 +17,7 @@ const REMEMBER_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOW
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OnceOptions {
     pub(super) remember: Option<Duration>,
-    pub(super) at_most_once: bool,
+    pub(crate) at_most_once: bool,
     /// The unit from which the key was derived, if it was.
     pub(super) unit: Option<TimeUnit>,
     pub(super) margin: StopMargin,

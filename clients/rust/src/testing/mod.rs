@@ -4,7 +4,9 @@
 //! * [`FakeLease`] supplies a guard, a term or a job without a server.
 
 mod fake;
+mod fire;
 mod server;
 
 pub use fake::FakeLease;
+pub use fire::FiredRun;
 pub use server::TestServer;

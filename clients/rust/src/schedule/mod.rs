@@ -2,56 +2,47 @@
 //!
 //! ```text
 //!   ask ──nothing is due──▶ sleep ──▶ ask
-//!    └───▶ wait for the leases ──▶ work ──▶ record the end ──▶ ask
+//!    └───▶ wait for the leases ──▶ may it start? ──▶ work ──▶ record the end ──▶ ask
 //! ```
-//!
-//! Thousands of schedules may be due at once. If all took their first lease together, its extends
-//! would crowd out the rest. So a schedule needs a *turn* from its question until its start.
 
 #![allow(
     clippy::disallowed_types,
     reason = "the wall clock chooses an occurrence; no deadline depends on it"
 )]
 
+mod failure;
+mod plan;
+
 use std::fmt::Display;
 use std::pin::{Pin, pin};
-use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
-use api::calls::{Call, Reply};
-use api::wire::{GetSchedule, Occurrence, SCHEDULES_CLUSTER_VERSION, SchedulePlan};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use api::calls::GetPlan;
+use api::wire::{Code, GetSchedule, Occurrence, Problem};
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::millis;
-use crate::mailbox::CallMode;
+use self::failure::WorkFailure;
+use self::plan::in_turn;
+use crate::clock::{millis, wall_ms};
+use crate::job::cancellation::Cause;
 use crate::retry::Retry;
 use crate::stop_margin::StopMargin;
 use crate::warning::warn;
 use crate::{Acquire, Error, Job, JobEnd, Namespace, Once, OnceOptions, Session};
-
-/// The timeout of one request. The time in it must still be current when it arrives.
-const ASK_WITHIN: Duration = Duration::from_secs(10);
-
-/// How many schedules of a session have a turn at once. A member allows a session 64 reads.
-const TURNS: usize = 48;
-/// A turn ends after this much waiting for the leases, because another program may run the job.
-const TURN_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// Dropping it admits the next schedule. The semaphore is never closed, so this is never `None`.
-type Turn<'a> = Option<SemaphorePermit<'a>>;
 
 /// A job with a schedule, from [`Session::schedule`].
 #[derive(Clone, Debug)]
 #[must_use = "a schedule does nothing until it is run"]
 pub struct Schedule {
     session: Session,
-    request: GetSchedule,
+    request: GetPlan,
     namespace: Option<String>,
     holder: String,
     ttl: Duration,
     margin: Option<Duration>,
     options: OnceOptions,
+    finish_within: Duration,
+    reports_messages: bool,
 }
 
 /// One run of a [`Schedule`].
@@ -60,19 +51,6 @@ pub struct ScheduledRun {
     occurrence: Occurrence,
     token: u64,
     cancellation: CancellationToken,
-}
-
-fn wall_ms() -> u64 {
-    millis(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
-}
-
-async fn in_turn<T>(turn: Turn<'_>, start: impl Future<Output = T>) -> T {
-    let mut start = pin!(start);
-    if let Ok(result) = tokio::time::timeout(TURN_TIMEOUT, &mut start).await {
-        return result;
-    }
-    drop(turn);
-    start.await
 }
 
 impl Session {
@@ -86,71 +64,20 @@ impl Session {
     ) -> Schedule {
         Schedule {
             session: self.clone(),
-            request: GetSchedule {
+            request: GetPlan::from(GetSchedule {
                 name: name.into(),
                 cron: cron.into(),
                 zone: zone.into(),
                 repeat: true,
                 ..GetSchedule::default()
-            },
+            }),
             namespace: None,
             holder: String::new(),
             ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),
             margin: None,
             options: OnceOptions::default(),
-        }
-    }
-
-    /// Waits through any outage until an occurrence is due. Only for the `tenure` command.
-    #[doc(hidden)]
-    pub async fn next_due(&self, request: &mut GetSchedule) -> Result<(Occurrence, SchedulePlan), Error> {
-        self.next_turn(request).await.map(|(due, plan, _)| (due, plan))
-    }
-
-    async fn next_turn(
-        &self,
-        request: &mut GetSchedule,
-    ) -> Result<(Occurrence, SchedulePlan, Turn<'_>), Error> {
-        loop {
-            let (plan, turn) = self.plan(request).await?;
-            for warning in &plan.warnings {
-                warn(warning);
-            }
-            request.after_ms = Some(plan.after_ms);
-            if let Some(due) = plan.due.clone() {
-                return Ok((due, plan, turn));
-            }
-            drop(turn);
-            tokio::time::sleep(Duration::from_millis(plan.wait_ms)).await;
-        }
-    }
-
-    async fn plan(&self, request: &GetSchedule) -> Result<(SchedulePlan, Turn<'_>), Error> {
-        let turns = self.shared.schedule_turns.get_or_init(|| Box::new(Semaphore::new(TURNS)));
-        let ask = || async {
-            let turn = turns.acquire().await.ok();
-            if self.shared.mailbox.cluster_version.load(Ordering::Relaxed) < SCHEDULES_CLUSTER_VERSION {
-                self.check_cluster_version(CallMode::Waiting, SCHEDULES_CLUSTER_VERSION, Some(ASK_WITHIN))
-                    .await?;
-            }
-            let call = Call::Schedule(GetSchedule { now_ms: wall_ms(), ..request.clone() });
-            Ok((self.reply(CallMode::Waiting, call, Some(ASK_WITHIN)).await?, turn))
-        };
-        let mut retry = Retry::default();
-        let mut has_warned = false;
-        loop {
-            let error = match ask().await {
-                Ok((Reply::Schedule(plan), turn)) => return Ok((plan, turn)),
-                Ok(_) => return Err(crate::session::unexpected()),
-                Err(Error::Refused(problem)) if problem.code == api::wire::Code::Version => {
-                    return Err(Error::Refused(problem));
-                }
-                Err(error) => error,
-            };
-            retry.pause(error.clone()).await?;
-            if !std::mem::replace(&mut has_warned, true) {
-                warn(&format!("job {:?} waits for the cluster: {error}", request.name));
-            }
+            finish_within: Duration::ZERO,
+            reports_messages: false,
         }
     }
 }
@@ -177,6 +104,33 @@ impl Schedule {
         self
     }
 
+    /// Retries an occurrence until this many attempts have failed or timed out, on all replicas
+    /// together. By default, each replica tries once. Needs cluster version 12, and excludes
+    /// [`Schedule::at_most_once`].
+    pub fn attempts(mut self, limit: u32) -> Schedule {
+        self.request.attempts = Some(limit);
+        self
+    }
+
+    /// With [`Schedule::attempts`]: the pause after the first failure. It then doubles. The default
+    /// is 10 s.
+    pub fn retry_after(mut self, pause: Duration) -> Schedule {
+        self.request.retry_after_ms = Some(millis(pause));
+        self
+    }
+
+    /// At a shutdown, lets running work continue for this long before it is cancelled.
+    /// [`Session::close`] waits that much longer. The default is zero.
+    pub fn finish_within(self, time: Duration) -> Schedule {
+        Schedule { finish_within: time, ..self }
+    }
+
+    /// Whether the report of a failure has the first 200 bytes of the error's message. By default, it
+    /// has only the error's type, because messages can hold secrets.
+    pub fn report_messages(self, reports_messages: bool) -> Schedule {
+        Schedule { reports_messages, ..self }
+    }
+
     /// See [`OnceOptions::max_time`].
     pub fn max_time(self, time: Duration) -> Schedule {
         Schedule { options: self.options.max_time(time), ..self }
@@ -193,13 +147,14 @@ impl Schedule {
     }
 
     /// Runs `work` for each occurrence that no other program has done, until `shutdown` resolves or
-    /// the session is closed. An error of the work is logged, and the next waiter tries that occurrence.
+    /// the session is closed. An error or a panic of the work is logged, and the next waiter tries that
+    /// occurrence.
     ///
     /// **The work must end when [`ScheduledRun::cancelled`] resolves.** The call keeps the leases
     /// until then, so that two runs never overlap.
     ///
     /// # Errors
-    /// An invalid schedule, `version` below cluster version 10, and the errors of
+    /// An invalid schedule or option, `version` below cluster version 10, and the errors of
     /// [`Election::lead`](crate::Election::lead) that waiting cannot cure.
     pub async fn run<E: Display, F>(
         &self,
@@ -209,7 +164,10 @@ impl Schedule {
     where
         F: Future<Output = Result<(), E>>,
     {
-        let namespace = match &self.namespace {
+        self.check_attempts()?;
+        let mut request = self.request.clone();
+        request.started_ms = wall_ms();
+        request.namespace = match &self.namespace {
             Some(namespace) => namespace.clone(),
             None => {
                 Namespace::default_for(&self.session.shared.implicit_endpoints)
@@ -217,7 +175,7 @@ impl Schedule {
                     .0
             }
         };
-        let mut request = GetSchedule { namespace, started_ms: wall_ms(), ..self.request.clone() };
+        self.session.shared.closing.allow(self.finish_within);
         let mut stop = pin!(async {
             tokio::select! {
                 _ = shutdown => {}
@@ -231,14 +189,26 @@ impl Schedule {
                 next = self.next_job(&mut request) => next?,
             };
             let run = ScheduledRun { occurrence, token: job.token(), cancellation: CancellationToken::new() };
-            if self.supervise(job, &run, stop.as_mut(), work(run.clone())).await {
+            let attempt = WorkFailure::catch(|| work(run.clone()));
+            if self.supervise(job, &run, stop.as_mut(), attempt).await {
                 return Ok(());
             }
         }
     }
 
+    fn check_attempts(&self) -> Result<(), Error> {
+        let fault = match self.request.attempts {
+            Some(0) => "attempts is 0; use at least 1",
+            Some(_) if self.options.at_most_once => "attempts excludes at_most_once; omit one of them",
+            None if self.request.retry_after_ms.is_some() => "retry_after needs attempts; set that too",
+            _ => return Ok(()),
+        };
+        let message = format!("job {:?} was not scheduled: the option {fault}", self.request.name);
+        Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("attempts")))
+    }
+
     /// Waits until this program has the leases of an occurrence.
-    async fn next_job(&self, request: &mut GetSchedule) -> Result<(Occurrence, Job), Error> {
+    async fn next_job(&self, request: &mut GetPlan) -> Result<(Occurrence, Job), Error> {
         let margin = self.margin.unwrap_or(self.ttl / 5);
         StopMargin(margin).check(self.ttl)?;
         loop {
@@ -252,9 +222,11 @@ impl Schedule {
                 timeout: Some(Duration::from_millis(plan.timeout_ms)),
             };
             let options = self.options.stop_margin(margin).remember(Duration::from_millis(plan.remember_ms));
-            match in_turn(turn, self.session.once_in(Some(&plan), acquire, &due.key, options)).await {
-                Ok(Once::Due(job)) => return Ok((due, job)),
-                Ok(Once::Done(_)) => {}
+            let start =
+                self.session.once_if_permitted(Some(request), Some(&plan), acquire, &due.key, options);
+            match in_turn(turn, start).await {
+                Ok(Ok(Once::Due(job))) => return Ok((due, job)),
+                Ok(Ok(Once::Done(_)) | Err(_)) => {}
                 Err(error) => {
                     Retry::default().pause(error.clone()).await?;
                     self.log(&due, error);
@@ -269,31 +241,39 @@ impl Schedule {
         job: Job,
         run: &ScheduledRun,
         mut stop: Pin<&mut impl Future<Output = ()>>,
-        work: impl Future<Output = Result<(), impl Display>>,
+        work: impl Future<Output = Result<(), WorkFailure>>,
     ) -> bool {
         // Tasks of the work must also stop if this future is dropped.
         let _cancel = run.cancellation.clone().drop_guard();
         let mut work = pin!(async {
-            work.await
-                .inspect_err(|error| self.log(&run.occurrence, format!("its work failed: {error}")))
-                .is_ok()
+            work.await.inspect_err(|failure| {
+                self.log(&run.occurrence, format!("its work failed: {}", failure.message))
+            })
         });
-        let (has_succeeded, mut shuts_down) = tokio::select! {
-            biased;
-            () = &mut stop => (None, true),
-            why = job.cancelled() => {
-                self.log(&run.occurrence, why);
-                (None, false)
+        let mut shuts_down = false;
+        let shutdown = async {
+            stop.as_mut().await;
+            shuts_down = true;
+            if !self.finish_within.is_zero() {
+                tokio::time::sleep(self.finish_within).await;
             }
-            has_succeeded = &mut work => (Some(has_succeeded), false),
+        };
+        let result = tokio::select! {
+            biased;
+            cause = job.cancelled_by(shutdown) => Err(cause),
+            result = &mut work => Ok(result),
         };
         run.cancellation.cancel();
-        let end = match has_succeeded {
-            Some(true) => JobEnd::SUCCEEDED,
-            Some(false) => JobEnd::FAILED,
-            None => {
-                work.await;
-                JobEnd::TERMINATED
+        let (end, reason) = match result {
+            Ok(Ok(())) => (JobEnd::SUCCEEDED, None),
+            Ok(Err(failure)) => (JobEnd::FAILED, Some(failure.reason(self.reports_messages))),
+            Err(cause) => {
+                // The job logs its time limit itself.
+                if let Cause::Loss(why) = cause {
+                    self.log(&run.occurrence, why);
+                }
+                let _ = work.await;
+                (JobEnd::TERMINATED, None)
             }
         };
         // Recording a success waits through an outage, which must not prevent a shutdown.
@@ -305,7 +285,7 @@ impl Schedule {
             tokio::time::sleep(self.session.deadline).await;
         };
         let recorded = tokio::select! {
-            receipt = job.end(end) => receipt.cooldown.map_err(|error| error.to_string()),
+            receipt = job.end_with_reason(end, reason) => receipt.cooldown.map_err(|error| error.to_string()),
             () = give_up => Err("the cluster did not record its end before the shutdown".to_owned()),
         };
         if let Err(why) = recorded {
@@ -320,7 +300,8 @@ impl Schedule {
 }
 
 impl ScheduledRun {
-    /// The occurrence's key: its scheduled local time, such as `2026-12-26T03:00`.
+    /// The occurrence's key: its scheduled local time, such as `2026-12-26T03:00`. The key of a
+    /// requested run has seconds.
     pub fn key(&self) -> &str {
         &self.occurrence.key
     }

@@ -1,0 +1,42 @@
+//! Describes the error or the panic of scheduled work.
+
+use std::any::type_name;
+use std::fmt::Display;
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt as _;
+
+/// How much of a message a report can have.
+const MESSAGE_BYTES_MAX: usize = 200;
+
+pub(super) struct WorkFailure {
+    /// The error's type, or `panic`.
+    kind: &'static str,
+    pub(super) message: String,
+}
+
+impl WorkFailure {
+    /// Runs the work. Its panic would otherwise end the scheduler's task, which few programs watch.
+    pub(super) async fn catch<E: Display, F>(work: impl FnOnce() -> F) -> Result<(), WorkFailure>
+    where
+        F: Future<Output = Result<(), E>>,
+    {
+        let attempt = async {
+            work().await.map_err(|error| WorkFailure { kind: type_name::<E>(), message: error.to_string() })
+        };
+        AssertUnwindSafe(attempt).catch_unwind().await.unwrap_or_else(|panic| {
+            let formatted = panic.downcast_ref::<String>().map(String::as_str);
+            let message = formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("it panicked");
+            Err(WorkFailure { kind: "panic", message: message.to_owned() })
+        })
+    }
+
+    /// The reason in a report.
+    pub(super) fn reason(&self, with_message: bool) -> String {
+        if !with_message {
+            return self.kind.to_owned();
+        }
+        let end = self.message.floor_char_boundary(MESSAGE_BYTES_MAX);
+        format!("{}: {}", self.kind, &self.message[..end])
+    }
+}
