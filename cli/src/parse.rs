@@ -295,6 +295,11 @@ pub(crate) fn slots() -> impl TypedValueParser<Value = u32> {
     within("the number of slots", 1, api::rules::POOL_SLOTS_MAX.into(), "").try_map(u32::try_from)
 }
 
+/// The limit on a job's attempts.
+pub(crate) fn attempts() -> impl TypedValueParser<Value = u32> {
+    within("the number of attempts", 1, u32::MAX.into(), "").try_map(u32::try_from)
+}
+
 /// A process's exit code.
 pub(crate) fn exit_code() -> impl TypedValueParser<Value = u8> {
     within("an exit code", 0, u8::MAX.into(), "").try_map(u8::try_from)

@@ -5,7 +5,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, print};
+use crate::output::{JsonFlag, print, say};
 use crate::parse;
 use crate::times::utc;
 
@@ -15,7 +15,8 @@ use crate::times::utc;
 /// header.
 #[derive(Debug, Args)]
 pub(crate) struct Schedule {
-    /// Five fields in quotes, such as '0 3 * * mon-fri', or a name such as @daily.
+    /// Five fields in quotes, such as '0 3 * * mon-fri', or a name such as @daily. Six fields are
+    /// accepted if the first, the seconds, is 0.
     #[arg(value_parser = parse::any_text())]
     expression: String,
     /// The time zone, such as Europe/London or UTC.
@@ -34,6 +35,9 @@ pub(crate) struct Schedule {
 pub(crate) fn schedule(args: &Schedule) -> Result<Exit, Failure> {
     let schedule = server::Schedule::parse(&args.expression, &args.zone)?;
     schedule.longest_gap_ms()?;
+    if let Some(warning) = schedule.warning() {
+        say(format!("warning: {warning}"));
+    }
     let read = |text: &str| {
         ["", "T00:00:00Z"]
             .iter()

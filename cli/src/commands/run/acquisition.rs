@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, LeaseSet, Once, Session};
+use tenure_client::{LeaseSet, Once, Session};
 
 use super::args::Run;
 use super::held::Held;
@@ -21,6 +21,8 @@ pub(crate) enum Acquisition {
     Held(Held),
     /// The job is done. Contains the cluster's refusal.
     Done(Box<api::wire::Problem>),
+    /// The occurrence may not start now.
+    Declined(api::calls::StartVerdict),
 }
 
 /// Reuses or acquires all leases. Also returns their records, in the order of the command line.
@@ -106,19 +108,13 @@ impl Request<'_> {
 
     async fn acquire_one(&self, name: &str) -> Result<Acquisition, Failure> {
         let Request { args, session, holder, .. } = *self;
-        let acquire = Acquire {
-            namespace: args.cluster.namespace.clone(),
-            name: name.to_owned(),
-            holder: holder.to_owned(),
-            ttl: args.ttl,
-            value: args.value.clone(),
-            timeout: args.timeout,
-        };
+        let acquire = args.acquire(name, holder);
         let guard = match (self.job, args.slots) {
             (Some(job), _) => {
                 return Ok(match job.wait(args, session, acquire, self.outage).await? {
-                    Once::Due(job) => Acquisition::Held(Held::Job(Box::new(job))),
-                    Once::Done(problem) => Acquisition::Done(Box::new(problem)),
+                    Ok(Once::Due(job)) => Acquisition::Held(Held::Job(Box::new(job))),
+                    Ok(Once::Done(problem)) => Acquisition::Done(Box::new(problem)),
+                    Err(verdict) => Acquisition::Declined(verdict),
                 });
             }
             (None, Some(slots)) => session.hold_slot(acquire, slots).await?,

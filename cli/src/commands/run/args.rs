@@ -4,18 +4,22 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use input::duration::GoDuration;
-use tenure_client::{Period, TimeUnit};
+use tenure_client::{Acquire, Period, TimeUnit};
 
-use super::{program, schedule};
+use super::schedule;
 use crate::claim_args::check_names;
 use crate::connect::NamespaceArgs;
-use crate::exit::{Exit, Failure, quoted_list};
+use crate::exit::{Exit, Failure, quoted, quoted_list};
 use crate::parse;
 
-/// The flags that make a run a job without a schedule.
-const OTHER_JOBS: [&str; 3] = ["once_each", "once_for", "once_per"];
+/// The job flags that exclude all others. Only `--cron` and `--once-for` can be combined.
+const OTHER_JOBS: [&str; 2] = ["once_each", "once_per"];
+/// The flags that exclude `--cron`. Its options must name them too: beside them, clap does not require it.
+const NO_CRON: [&str; 4] = ["once_each", "once_per", "remember", "standby"];
+/// The flags with which a failed occurrence counts as done.
+const NO_RETRIES: [&str; 2] = ["at_most_once", "count_failures"];
 
 /// A job's default of `--wait-for-children`.
 const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -43,10 +47,19 @@ const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 /// the health check failed; 4 if --at-most-once could not confirm its start; 126 if the command
 /// could not be executed.
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("job").multiple(true), group = ArgGroup::new("occurrence").multiple(true))]
+#[command(
+    override_usage = "tenure run [OPTIONS] <NAME>... -- <COMMAND>...\n       tenure run [OPTIONS] <NAME> -c <LINE>"
+)]
 pub(crate) struct Run {
     /// The lease's name. With 2 to 16 names, the command runs while all of them are held.
     #[arg(value_name = "NAME", required = true, value_parser = parse::name())]
     pub(super) names: Vec<String>,
+    /// Run this shell line, such as 'dump | gzip > db.gz', in place of a command after `--`. Its pipes
+    /// and redirections then take effect only under the lease. A failure anywhere in a pipeline counts
+    /// (pipefail). The shell is sh, or bash if sh lacks that option.
+    #[arg(short = 'c', long = "command", value_name = "LINE", conflicts_with = "command", value_parser = parse::script())]
+    pub(super) line: Option<String>,
     /// The holder's name [default: that of a unit's credential, or a unique host:pid:random].
     #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
     pub(super) holder: Option<String>,
@@ -67,18 +80,31 @@ pub(crate) struct Run {
     /// Run the command once for each time of this schedule, such as '0 3 * * *' or @daily. The run
     /// counts for the latest scheduled time. Skip it and exit with 0 if that has succeeded on any
     /// machine. The command gets TENURE_OCCURRENCE (the local time) and TENURE_SCHEDULED_AT (UTC).
-    #[arg(long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with = "remember", value_parser = parse::any_text())]
+    /// Six fields are accepted if the first, the seconds, is 0.
+    #[arg(long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
     pub(super) cron: Option<String>,
     /// The time zone of --cron, such as Europe/London or UTC.
-    #[arg(long, aliases = ["tz", "timezone"], requires = "cron", conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
+    #[arg(long, aliases = ["tz", "timezone"], requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
     pub(super) zone: Option<String>,
     /// Stay, and run the command at each time of --cron, also after a failure. A signal ends this
     /// with exit code 0.
-    #[arg(long, requires = "cron", conflicts_with_all = OTHER_JOBS)]
+    #[arg(long, requires = "cron", conflicts_with = "once_for", conflicts_with_all = NO_CRON)]
     pub(super) repeat: bool,
-    /// With --repeat: how late the latest missed occurrence may begin [default: 1h].
-    #[arg(long, value_name = "TIME", requires = "repeat", conflicts_with_all = OTHER_JOBS, value_parser = parse::span())]
+    /// With --cron: how late an occurrence may begin. A single run that starts later exits with 0
+    /// [default: 1h with --repeat; otherwise no limit].
+    #[arg(long, value_name = "TIME", requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::span())]
     pub(super) catch_up: Option<Duration>,
+    /// With --cron: retry an occurrence until N attempts have failed or timed out, on all machines
+    /// together. The run stays for its retries [default: each process tries once].
+    #[arg(long, value_name = "N", requires = "cron", conflicts_with_all = NO_CRON, conflicts_with_all = NO_RETRIES, allow_negative_numbers = true, value_parser = parse::attempts())]
+    pub(super) attempts: Option<u32>,
+    /// With --attempts: the pause after the first failure. It then doubles [default: 10s].
+    #[arg(long, value_name = "TIME", requires = "attempts", conflicts_with_all = NO_CRON, conflicts_with_all = NO_RETRIES, allow_hyphen_values = true, value_parser = parse::span())]
+    pub(super) retry_after: Option<Duration>,
+    /// With --cron or a --once option: let the command continue for this time before INT, TERM, HUP
+    /// or QUIT is forwarded. A second signal ends that time. Under systemd, set KillMode=mixed.
+    #[arg(long, value_name = "TIME", requires = "job", conflicts_with = "standby", allow_hyphen_values = true, value_parser = parse::span())]
+    pub(super) finish_within: Option<Duration>,
     /// Terminate the command after this time as after a failed health check, and exit with 124.
     /// Another machine may then run the job.
     #[arg(long, value_name = "TIME", value_parser = parse::max_age())]
@@ -92,10 +118,11 @@ pub(crate) struct Run {
     /// Run the command once for each day, week or month in local time, or for each interval from
     /// midnight UTC, such as 15m or hour. Skip it and exit with 0 if it has succeeded on any machine
     /// for the current one. TENURE_OCCURRENCE is its key, such as 2026-12-26.
-    #[arg(long, value_name = "UNIT", groups = ["job", "occurrence"], value_parser = parse::time_unit())]
+    #[arg(long, value_name = "UNIT", groups = ["job", "occurrence"], conflicts_with = "once_per", value_parser = parse::time_unit())]
     pub(super) once_each: Option<TimeUnit>,
-    /// Like --once-each, for the occurrence with this key: a date, a version or an order's id.
-    #[arg(long, value_name = "KEY", groups = ["job", "occurrence"], value_parser = parse::any_text())]
+    /// Like --once-each, for the occurrence with this key: a date, a version or an order's id. With
+    /// --cron, make one attempt for that past time of the schedule, such as 2026-12-26T03:00.
+    #[arg(long, value_name = "KEY", groups = ["job", "occurrence"], conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
     pub(super) once_for: Option<String>,
     /// Count the occurrence as done before the command starts, so that it is not repeated after a
     /// failure or a crash.
@@ -146,11 +173,23 @@ pub(crate) struct Run {
     #[command(flatten)]
     pub(super) cluster: NamespaceArgs,
     /// The command and its arguments, after `--`.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    #[arg(last = true, required_unless_present = "line", value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 }
 
 impl Run {
+    /// The request for one lease.
+    pub(super) fn acquire(&self, name: &str, holder: &str) -> Acquire {
+        Acquire {
+            namespace: self.cluster.namespace.clone(),
+            name: name.to_owned(),
+            holder: holder.to_owned(),
+            ttl: self.ttl,
+            value: self.value.clone(),
+            timeout: self.timeout,
+        }
+    }
+
     /// How long to wait for the command's descendants after its exit.
     pub(super) fn children_timeout(&self) -> Duration {
         self.wait_for_children.or(self.job_flag().map(|_| JOB_CHILDREN_TIMEOUT)).unwrap_or_default()
@@ -165,7 +204,7 @@ impl Run {
     }
 }
 
-/// Rejects invalid combinations, and a command that cannot be executed.
+/// Rejects invalid combinations.
 pub(crate) fn check(args: &Run) -> Result<(), Failure> {
     check_names(&args.names)?;
     if let Some(message) = incompatibility(args) {
@@ -179,7 +218,7 @@ pub(crate) fn check(args: &Run) -> Result<(), Failure> {
         );
         return Err(Failure::new(Exit::Usage, "bad_duration", message));
     }
-    program::check(&args.command[0])
+    Ok(())
 }
 
 /// Explains why two of the given options exclude each other, if any do.
@@ -187,6 +226,14 @@ fn incompatibility(args: &Run) -> Option<String> {
     let one_name = |flag: &str| {
         format!("{flag} takes one name, but {} are given: {}", args.names.len(), quoted_list(&args.names))
     };
+    // `tenure run job gzip -c file` lacks its `--`, and must not execute the file.
+    if let (Some(_), Some(second)) = (&args.line, args.names.get(1)) {
+        return Some(format!(
+            "{}. Either -- is missing, probably before {}, or the line needs quotes",
+            one_name("-c"),
+            quoted(second)
+        ));
+    }
     let (problem, outer) = match args.job_flag() {
         Some((flag, _)) if args.reuse => {
             return Some(format!(

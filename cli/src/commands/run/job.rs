@@ -3,10 +3,12 @@
 
 use std::time::Duration;
 
+use api::calls::{GetPlan, StartVerdict};
 use api::wire::{Problem, SchedulePlan};
 use tenure_client::{Acquire, Error, Once, OnceOptions, Period, Session, TimeUnit, marker_name};
 
 use super::args::Run;
+use super::manual::ManualRun;
 use super::report::{Outcome, Report};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{format_seconds, say};
@@ -18,43 +20,68 @@ pub(crate) enum JobRequest {
         key: String,
         /// The name of the marker.
         marker: String,
-        /// The unit from which the key was derived, if it was.
-        unit: Option<TimeUnit>,
         options: OnceOptions,
-        /// The cluster's response to `--cron`.
-        plan: Option<Box<SchedulePlan>>,
+        source: KeySource,
     },
+}
+
+/// Where the key of an occurrence comes from.
+pub(crate) enum KeySource {
+    Given,
+    Unit(TimeUnit),
+    /// The request of `--cron`, and the cluster's response.
+    Plan(Box<GetPlan>, Box<SchedulePlan>),
+    Manual(ManualRun),
 }
 
 impl JobRequest {
     /// `None` without a job flag. Reads the wall clock, so it must be called before any wait.
     pub(crate) fn of(args: &Run) -> Result<Option<JobRequest>, Failure> {
-        let unit = args.once_each;
         let mut options = OnceOptions::default().remember(args.remember).at_most_once(args.at_most_once);
-        if let Some(unit) = unit {
+        let (key, source) = if let Some(run) = ManualRun::of(args)? {
+            (run.occurrence.key.clone(), KeySource::Manual(run))
+        } else if let Some(unit) = args.once_each {
             options = options.for_unit(unit)?;
-        }
-        let Some(key) = unit.map(TimeUnit::current_key).or_else(|| args.once_for.clone()) else {
+            (unit.current_key(), KeySource::Unit(unit))
+        } else if let Some(key) = &args.once_for {
+            (key.clone(), KeySource::Given)
+        } else {
             return Ok(args.once_per.map(JobRequest::Periodic));
         };
-        let marker = marker_name(&args.names[0], &key)?;
-        Ok(Some(JobRequest::Occurrence { key, marker, unit, options, plan: None }))
+        JobRequest::occurrence(args, key, options, source).map(Some)
     }
 
-    pub(crate) fn scheduled(args: &Run, key: String, plan: SchedulePlan) -> Result<JobRequest, Failure> {
-        let options = OnceOptions::default()
-            .remember(Duration::from_millis(plan.remember_ms))
-            .at_most_once(args.at_most_once);
+    pub(crate) fn scheduled(
+        args: &Run,
+        key: String,
+        request: &GetPlan,
+        plan: SchedulePlan,
+    ) -> Result<JobRequest, Failure> {
+        let options = OnceOptions::default().remember(Duration::from_millis(plan.remember_ms));
+        JobRequest::occurrence(args, key, options, KeySource::Plan(Box::new(request.clone()), Box::new(plan)))
+    }
+
+    fn occurrence(
+        args: &Run,
+        key: String,
+        options: OnceOptions,
+        source: KeySource,
+    ) -> Result<JobRequest, Failure> {
+        // The library only reports the time limit. The supervisor enforces it.
+        let options = options.max_time(args.max_time);
         let marker = marker_name(&args.names[0], &key)?;
-        Ok(JobRequest::Occurrence { key, marker, unit: None, options, plan: Some(Box::new(plan)) })
+        Ok(JobRequest::Occurrence { key, marker, options, source })
     }
 
     /// Adds the occurrence to the report.
     pub(crate) fn describe(&self, report: &mut Report) {
-        if let JobRequest::Occurrence { key, plan, .. } = self {
-            report.occurrence = Some(key.clone());
-            report.scheduled_at_ms = plan.as_ref().and_then(|plan| Some(plan.due.as_ref()?.scheduled_at_ms));
-        }
+        let JobRequest::Occurrence { key, source, .. } = self else { return };
+        report.occurrence = Some(key.clone());
+        report.scheduled_at_ms = match source {
+            KeySource::Plan(_, plan) => plan.due.as_ref().map(|due| due.scheduled_at_ms),
+            KeySource::Manual(run) => Some(run.occurrence.scheduled_at_ms),
+            KeySource::Given | KeySource::Unit(_) => None,
+        };
     }
 
     pub(crate) fn marker(&self) -> Option<&str> {
@@ -68,11 +95,11 @@ impl JobRequest {
             JobRequest::Periodic(period) => given
                 .filter(|(timeout, _)| *timeout <= period.counted())
                 .or(Some((period.counted(), "90% of --once-per"))),
-            JobRequest::Occurrence { plan: Some(plan), .. } => {
+            JobRequest::Occurrence { source: KeySource::Plan(_, plan), .. } => {
                 given.or(Some((Duration::from_millis(plan.timeout_ms), "the time until the next occurrence")))
             }
-            JobRequest::Occurrence { unit, .. } => {
-                given.or(unit.map(|unit| (unit.length(), "one unit of --once-each")))
+            JobRequest::Occurrence { .. } => {
+                given.or(args.once_each.map(|unit| (unit.length(), "one unit of --once-each")))
             }
         }
     }
@@ -84,22 +111,35 @@ impl JobRequest {
         session: &Session,
         acquire: Acquire,
         spent: Duration,
-    ) -> Result<Once, Failure> {
-        let with = |timeout: Option<Duration>| Acquire {
-            timeout: timeout.map(|timeout| timeout.saturating_sub(spent)),
-            ..acquire
+    ) -> Result<Result<Once, StartVerdict>, Failure> {
+        let timeout = match self {
+            JobRequest::Periodic(_) => args.timeout,
+            JobRequest::Occurrence { .. } => self.timeout(args).map(|(timeout, _)| timeout),
         };
+        let acquire = Acquire { timeout: timeout.map(|timeout| timeout.saturating_sub(spent)), ..acquire };
+        self.acquire(session, acquire, args.at_most_once).await
+    }
+
+    /// Takes the job's leases, unless it is done, or a verdict forbids its start.
+    pub(crate) async fn acquire(
+        &self,
+        session: &Session,
+        acquire: Acquire,
+        at_most_once: bool,
+    ) -> Result<Result<Once, StartVerdict>, Failure> {
         let result = match self {
-            JobRequest::Periodic(period) => session.once(with(args.timeout), *period).await,
-            JobRequest::Occurrence { key, options, plan, .. } => {
-                session
-                    .once_in(
-                        plan.as_deref(),
-                        with(self.timeout(args).map(|(timeout, _)| timeout)),
-                        key,
-                        *options,
-                    )
-                    .await
+            JobRequest::Periodic(period) => session.once(acquire, *period).await.map(Ok),
+            JobRequest::Occurrence { key, options, source, .. } => {
+                let mut options = options.at_most_once(at_most_once);
+                if let KeySource::Manual(run) = source {
+                    options = options.remember(run.remember(session, &acquire).await);
+                }
+                match source {
+                    KeySource::Plan(request, plan) => {
+                        session.once_if_permitted(Some(request), Some(plan), acquire, key, options).await
+                    }
+                    _ => session.once_for(acquire, key, options).await.map(Ok),
+                }
             }
         };
         result.map_err(|error: Error| {
@@ -141,33 +181,50 @@ impl JobRequest {
     /// After an occurrence has not succeeded, prints how to repeat it. Running `--once-each` again
     /// after midnight would use up the next day instead.
     pub(crate) fn print_repeat(&self, args: &Run, report: &Report) {
-        let JobRequest::Occurrence { key, marker, unit, plan, .. } = self else { return };
+        let JobRequest::Occurrence { key, marker, source, .. } = self else { return };
         let exit = report.error.as_ref().map(|failure| failure.exit);
         if report.is_success() || report.outcome == Outcome::Skipped || exit == Some(Exit::Usage) {
             return;
         }
-        // Without `=`, a key that starts with a dash would be read as a flag.
-        let separator = if key.starts_with('-') { '=' } else { ' ' };
-        // The default of `--once-for` is shorter than a month, and may exceed the namespace's limit.
-        let remember = unit.filter(|_| args.remember.is_none()).map(TimeUnit::default_remember);
-        let remember = remember.or(plan.as_ref().map(|plan| Duration::from_millis(plan.remember_ms)));
-        let remember = remember.map(|time| format!(" --remember {}", flag_value(time))).unwrap_or_default();
-        say(format!(
-            "to repeat this occurrence, use: --once-for{separator}{}{remember}",
-            server::shell_quoted(key)
-        ));
+        let namespace = match args.cluster.namespace.as_str() {
+            api::NAMESPACE_DEFAULT => String::new(),
+            namespace => format!(" --namespace {}", server::shell_quoted(namespace)),
+        };
+        let Some(flags) = repeat_flags(args, key, source) else {
+            let name = server::shell_quoted(&args.names[0]);
+            return say(format!("to request another run, use: tenure jobs {name} --run{namespace}"));
+        };
+        say(format!("to repeat this occurrence, use: {flags}"));
         let may_count = args.at_most_once && matches!(exit, Some(Exit::Unknown | Exit::Signal(_)));
         let condition = match report.cooldown_ms {
             Some(_) => "it counts as done, so first run",
             None if may_count => "if that is skipped as done, first run",
             None => return,
         };
-        let namespace = match args.cluster.namespace.as_str() {
-            api::NAMESPACE_DEFAULT => String::new(),
-            namespace => format!(" --namespace {}", server::shell_quoted(namespace)),
-        };
         say(format!("{condition}: tenure revoke {} --now{namespace}", server::shell_quoted(marker)));
     }
+}
+
+/// The job flags that repeat an occurrence. `None` for a requested run, which is no time of the schedule.
+fn repeat_flags(args: &Run, key: &str, source: &KeySource) -> Option<String> {
+    // Without `=`, a key that starts with a dash would be read as a flag.
+    let separator = if key.starts_with('-') { '=' } else { ' ' };
+    let once_for = format!("--once-for{separator}{}", server::shell_quoted(key));
+    if let (Some(cron), Some(zone)) = (&args.cron, &args.zone) {
+        server::Schedule::parse(cron, zone).ok()?.find(key)?;
+        return Some(format!(
+            "--cron {} --zone {} {once_for}",
+            server::shell_quoted(cron),
+            server::shell_quoted(zone)
+        ));
+    }
+    Some(match source {
+        // The default of `--once-for` is shorter than a month, and may exceed the namespace's limit.
+        KeySource::Unit(unit) if args.remember.is_none() => {
+            format!("{once_for} --remember {}", flag_value(unit.default_remember()))
+        }
+        _ => once_for,
+    })
 }
 
 /// Whole seconds in the largest unit that divides them, such as `10d`.

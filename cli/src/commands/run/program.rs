@@ -17,33 +17,73 @@ const PATH_DEFAULT: &str = "/bin:/usr/bin";
 /// The number of bytes that the kernel reads to find a script's interpreter.
 const SCRIPT_HEAD_BYTES: u64 = 256;
 
+/// The reasons in a job's report. They name no file, because the cluster stores no command line.
+pub(super) const NOT_FOUND: &str = "program not found";
+pub(super) const NOT_EXECUTABLE: &str = "program not executable";
+
+/// Words that often begin a shell line, and that are no programs.
+const SHELL_WORDS: [&str; 12] =
+    [".", "!", "cd", "exec", "export", "for", "if", "set", "source", "ulimit", "umask", "while"];
+
+/// Why a program cannot be started.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Fault {
+    pub(super) reason: &'static str,
+    /// Continues a sentence about the program, as "is a folder" does.
+    detail: String,
+}
+
+impl Fault {
+    fn new(reason: &'static str, detail: impl Into<String>) -> Fault {
+        Fault { reason, detail: detail.into() }
+    }
+
+    fn prefixed(self, words: &str) -> Fault {
+        Fault { detail: format!("{words} {}", self.detail), ..self }
+    }
+
+    /// The error of the run. `effect` says what was done.
+    pub(super) fn failure(&self, program: &OsStr, effect: &str) -> Failure {
+        let word = program.to_string_lossy();
+        let remedy = if word.is_empty() {
+            "Give a command after --"
+        } else if SHELL_WORDS.contains(&&*word) || word.contains(['=', ' ', '|', ';', '&', '>']) {
+            "For a shell line, use -c, as in `tenure run NAME -c 'cd /srv && ./job'`"
+        } else {
+            "Check the command and PATH"
+        };
+        Failure::usage(format!("the command {}; {effect}. {remedy}", self.detail))
+    }
+}
+
 /// Fails if the program or its interpreter is missing or not executable.
-pub(crate) fn check(program: &OsStr) -> Result<(), Failure> {
+pub(super) fn check(program: &OsStr) -> Result<(), Fault> {
     if program.is_empty() {
-        return Err(Failure::usage("the command is empty; nothing was claimed. Give a command after --"));
+        return Err(Fault::new(NOT_FOUND, "is empty"));
     }
     let shown = quoted(&program.to_string_lossy());
     if program.as_bytes().contains(&b'/') {
-        return runnable(Path::new(program)).map_err(|why| wrong(&format!("{shown} {why}")));
+        return runnable(Path::new(program)).map_err(|fault| fault.prefixed(&shown));
     }
     let path = env::var_os("PATH").unwrap_or_else(|| OsString::from(PATH_DEFAULT));
     let mut found = env::split_paths(&path).map(|folder| folder.join(program)).filter(|file| file.exists());
     let Some(first) = found.next() else {
         let path = quoted(&path.to_string_lossy());
-        return Err(wrong(&format!("{shown} was not found in PATH ({path})")));
+        return Err(Fault::new(NOT_FOUND, format!("{shown} was not found in PATH ({path})")));
     };
     if std::iter::once(first.clone()).chain(found).any(|file| runnable(&file).is_ok()) {
         return Ok(());
     }
-    runnable(&first).map_err(|why| wrong(&format!("{} {why}", shown_path(&first))))
+    runnable(&first).map_err(|fault| fault.prefixed(&shown_path(&first)))
 }
 
-fn runnable(file: &Path) -> Result<(), String> {
+fn runnable(file: &Path) -> Result<(), Fault> {
     executable(file)?;
     let Some(interpreter) = interpreter(file) else { return Ok(()) };
     // The kernel would report a missing interpreter as if the script itself were missing.
-    executable(Path::new(&interpreter))
-        .map_err(|why| format!("is a script for {}, which {why}", quoted(&interpreter.to_string_lossy())))
+    let interpreter = Path::new(&interpreter);
+    executable(interpreter)
+        .map_err(|fault| fault.prefixed(&format!("is a script for {}, which", shown_path(interpreter))))
 }
 
 /// The interpreter in a `#!` line. Returns `None` for an unreadable file, which may still be
@@ -58,11 +98,13 @@ fn interpreter(file: &Path) -> Option<OsString> {
     words.find(|word| !word.is_empty()).map(|word| OsStr::from_bytes(word).to_owned())
 }
 
-fn executable(file: &Path) -> Result<(), String> {
+fn executable(file: &Path) -> Result<(), Fault> {
     match file.metadata() {
-        Err(error) => Err(format!("was not found: {error}")),
-        Ok(found) if found.is_dir() => Err("is a folder".to_owned()),
-        Ok(found) if found.permissions().mode() & 0o111 == 0 => Err("is not executable".to_owned()),
+        Err(error) => Err(Fault::new(NOT_FOUND, format!("was not found: {error}"))),
+        Ok(found) if found.is_dir() => Err(Fault::new(NOT_EXECUTABLE, "is a folder")),
+        Ok(found) if found.permissions().mode() & 0o111 == 0 => {
+            Err(Fault::new(NOT_EXECUTABLE, "is not executable"))
+        }
         Ok(_) => Ok(()),
     }
 }
@@ -71,15 +113,13 @@ fn shown_path(file: &Path) -> String {
     quoted(&file.as_os_str().to_string_lossy())
 }
 
-fn wrong(what: &str) -> Failure {
-    Failure::usage(format!("the command {what}; nothing was claimed. Check the command and PATH"))
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
-    use super::check;
+    fn check(program: &std::ffi::OsStr) -> Result<(), crate::exit::Failure> {
+        super::check(program).map_err(|fault| fault.failure(program, "nothing was claimed"))
+    }
 
     #[test]
     fn program_must_exist_and_be_executable() {
@@ -88,6 +128,8 @@ mod tests {
         for (program, why) in [
             ("/no/such/program", "\"/no/such/program\" was not found"),
             ("no-such-program", "not found in PATH"),
+            ("export", "use -c"),
+            ("DIR=/srv", "use -c"),
             ("/", "is a folder"),
             ("/etc/passwd", "is not executable"),
         ] {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use api::calls::Call;
 use api::wire::{Code, Release};
+use nix::sys::signal::Signal;
 use tenure_client::{Error, Grant, Guard, Job, JobEnd, JobReceipt, LossReason, Session};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -13,6 +14,7 @@ use super::args::Run;
 use super::report::{Outcome, Report};
 use super::signals::Signals;
 use super::stop::StopReason;
+use super::{SIGNALLED, child, program};
 use crate::commands::lease_commands::millis;
 use crate::connect::ClusterArgs;
 use crate::exit::{Failure, escaped, quoted};
@@ -77,10 +79,12 @@ pub(crate) async fn end_job(
     let counts = has_exited_well || (args.count_failures && has_failed);
     let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
     let starts_cooldown = counts && !args.at_most_once;
+    let reason = why.map_or_else(|| reason_of_exit(report), StopReason::summary).map(str::to_owned);
+    let shuts_down = report.interrupted || (args.finish_within.is_some() && signals.has_ended);
     let receipt = tokio::select! {
         biased;
-        receipt = job.end(end) => Some(receipt),
-        () = cancellation(signals, report.interrupted, starts_cooldown) => None,
+        receipt = job.end_with_reason(end, reason) => Some(receipt),
+        () = cancellation(signals, shuts_down, starts_cooldown) => None,
     };
     match receipt {
         Some(JobReceipt { cooldown, release, .. }) => {
@@ -106,6 +110,17 @@ pub(crate) async fn end_job(
             "the job may run again in this period"
         };
         say(format!("warning: the cluster did not confirm the cooldown, so {what}"));
+    }
+}
+
+/// Why a command that has exited by itself is no success. Reads its exit code as a shell does.
+fn reason_of_exit(report: &Report) -> Option<&'static str> {
+    match report.command_exit_code? {
+        _ if report.interrupted => Some("shutdown"),
+        0 => (!report.is_success()).then_some("background processes killed"),
+        child::CANNOT_RUN => Some(program::NOT_EXECUTABLE),
+        127 => Some(program::NOT_FOUND),
+        code => Signal::try_from(i32::from(code) - SIGNALLED).ok().map(Signal::as_str),
     }
 }
 

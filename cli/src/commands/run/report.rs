@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
+use api::calls::StartVerdict;
 use serde::{Serialize, Serializer};
 use tenure_client::Grant;
 
@@ -16,7 +17,7 @@ use crate::output::{json_line, write_out};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Outcome {
-    /// An error or a signal prevented the start.
+    /// An error, a signal or a verdict prevented the start.
     #[default]
     NotStarted,
     /// Another holder, a waiter or a cooldown prevented the start.
@@ -84,6 +85,9 @@ pub(crate) struct Report {
     /// With `--cron`: the scheduled time, in Unix milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) scheduled_at_ms: Option<u64>,
+    /// With `--cron`: why the occurrence may not start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) declined: Option<StartVerdict>,
     /// How long the run waited for its leases.
     pub(crate) waited_ms: u64,
     /// How long the process tree existed, if the command started.

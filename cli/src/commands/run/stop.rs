@@ -21,6 +21,17 @@ pub(crate) enum StopReason {
 }
 
 impl StopReason {
+    /// The reason in a job's report. The client library supplies that of a time limit.
+    pub(crate) fn summary(&self) -> Option<&'static str> {
+        match self {
+            StopReason::NotExtended => Some(LossReason::Expired.summary()),
+            StopReason::Lost(_, why) => Some(why.summary()),
+            StopReason::Unhealthy(_) => Some("health check failed"),
+            StopReason::MaxTime(_) => None,
+            StopReason::GuardianFailed => Some("guardian failed"),
+        }
+    }
+
     /// The error of a run that held the leases `names`. `causes` explain an expiry.
     pub(crate) fn failure(&self, names: &[&str], causes: &[String]) -> Failure {
         let leases = lease_names(names);

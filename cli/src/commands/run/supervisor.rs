@@ -17,7 +17,7 @@ use super::release::{end_job, release_all};
 use super::report::{Outcome, Report};
 use super::revocation;
 use super::schedule::Belief;
-use super::signals::Signals;
+use super::signals::{ReceivedSignal, Signals};
 use super::stop::{StopReason, stuck};
 use super::wire::{Event, Order, Program, RemainingTime};
 use crate::commands::lease_commands::millis;
@@ -57,6 +57,8 @@ pub(crate) struct Supervisor<'a> {
     why: Option<StopReason>,
     /// `None` unless the command drains.
     drain: Option<DrainTimer>,
+    /// The signal that `--finish-within` delays, and when it is due.
+    delayed: Option<(ReceivedSignal, Instant)>,
 }
 
 impl<'a> Supervisor<'a> {
@@ -88,6 +90,7 @@ impl<'a> Supervisor<'a> {
             pauses: Pauses::new(hold, started_at),
             why: None,
             drain: None,
+            delayed: None,
         }
     }
 
@@ -133,17 +136,13 @@ impl<'a> Supervisor<'a> {
                     losses = JoinSet::new();
                     self.lost(name, why);
                 }
-                received = self.signals.next() => {
-                    if received.ends() {
-                        self.on_interruption();
-                    }
-                    self.guardian.send(&Order::Signal(received.signal as i32, received.recipients));
-                }
+                received = self.signals.next() => self.on_signal(received),
                 _ = poll.tick() => {
                     self.send_belief();
                     self.poll_health().await;
                     self.poll_drain();
                     self.poll_max_time();
+                    self.poll_delayed_signal();
                     if self.acknowledged.is_some_and(|belief| self.session.now() >= belief.takeover_at()) {
                         return false;
                     }
@@ -210,6 +209,31 @@ impl<'a> Supervisor<'a> {
             self.report.command_exit_code = Some(code);
             self.report.outcome = if code == 0 { Outcome::Succeeded } else { Outcome::Failed };
         }
+    }
+
+    fn on_signal(&mut self, received: ReceivedSignal) {
+        let is_first = received.ends() && self.delayed.take().is_none() && !self.report.interrupted;
+        let Some(time) = self.args.finish_within.filter(|time| is_first && !time.is_zero()) else {
+            return self.forward(received);
+        };
+        say(format!("{}: the command has {} to finish", received.signal, format_millis(millis(time))));
+        self.delayed = Some((received, self.session.now().after(time)));
+    }
+
+    fn poll_delayed_signal(&mut self) {
+        // After a signal to the whole group, the run is interrupted anyway.
+        if let Some((received, _)) =
+            self.delayed.take_if(|(_, due)| self.report.interrupted || self.session.now() >= *due)
+        {
+            self.forward(received);
+        }
+    }
+
+    fn forward(&mut self, received: ReceivedSignal) {
+        if received.ends() {
+            self.on_interruption();
+        }
+        self.guardian.send(&Order::Signal(received.signal as i32, received.recipients));
     }
 
     fn on_interruption(&mut self) {

@@ -1,5 +1,6 @@
 //! The locks of docs/guide/locks.md, through the real program.
 
+mod attempts;
 mod commands;
 mod nested;
 mod occurrences;
@@ -8,6 +9,7 @@ mod pools;
 mod schedules;
 mod scripting;
 mod several;
+mod shell_lines;
 mod units;
 
 #[path = "."]

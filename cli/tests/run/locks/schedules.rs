@@ -6,25 +6,26 @@ use support::{Server, post_request, until};
 use time::{Duration, OffsetDateTime};
 
 use crate::common::locks::{holder, is_free, json, start, waiter, words};
-use crate::common::runs::RunProcess;
+use crate::common::runs::{RunProcess, is_alive};
+use crate::tokens::by_token;
 
 /// A daily schedule in UTC, whose last time was two hours ago.
-struct Daily(OffsetDateTime);
+pub(super) struct Daily(OffsetDateTime);
 
 impl Daily {
-    fn new() -> Daily {
+    pub(super) fn new() -> Daily {
         Daily(OffsetDateTime::now_utc() - Duration::hours(2))
     }
 
-    fn cron(&self) -> String {
+    pub(super) fn cron(&self) -> String {
         format!("{} {} * * *", self.0.minute(), self.0.hour())
     }
 
-    fn key(&self, days_ago: i64) -> String {
+    pub(super) fn key(&self, days_ago: i64) -> String {
         format!("{}T{:02}:{:02}", (self.0 - Duration::days(days_ago)).date(), self.0.hour(), self.0.minute())
     }
 
-    fn run(&self, node: &Server, flags: &str, script: &str) -> RunProcess {
+    pub(super) fn run(&self, node: &Server, flags: &str, script: &str) -> RunProcess {
         let mut command = node.command(&["run", "--json", "--zone", "utc", "--cron", &self.cron()]);
         RunProcess::of(command.args(words(flags)).args(["--", "sh", "-c", script]))
     }
@@ -44,6 +45,15 @@ impl Daily {
         post("/v1/report", report);
         post("/v1/release", json!({"name": "job", "token": token}));
     }
+}
+
+pub(super) fn record(node: &Server) -> serde_json::Value {
+    support::get(node.clients(), "/v1/jobs/records").json()["jobs"][0].clone()
+}
+
+pub(super) fn request_run(node: &Server) {
+    let request = post_request("/v1/jobs/run", &json!({"name": "job"}));
+    until("the job is registered", || support::http(node.clients(), &request).status == 200);
 }
 
 #[test]
@@ -159,18 +169,111 @@ fn standby_is_counted() {
     assert_eq!(support::get(node.clients(), "/v1/queues?standbys=true").json()["queues"][0]["standbys"], 1);
 }
 
+#[test]
+fn guardian_that_dies_during_the_sleep_is_replaced() {
+    let node = Server::start();
+    let run = Daily::new().run(&node, "--repeat job", "true");
+    until("it sleeps", || run.stderr().contains("leaves out"));
+    let guardian = run.guardian();
+    nix::sys::signal::kill(guardian, Signal::SIGKILL).unwrap();
+    until("the guardian is dead", || !is_alive(guardian));
+    request_run(&node);
+    until("it has run", || run.stdout().ends_with("}\n"));
+    assert!(run.stdout().contains("\"succeeded\""), "{}", run.stderr());
+}
+
+#[test]
+fn advised_repeat_has_the_scheduled_time() {
+    let (node, daily) = (Server::start(), Daily::new());
+    let failed = daily.run(&node, "--attempts 1 job", "false").ends_as("failed", 1);
+    let (_, flags) = failed.stderr.split_once("to repeat this occurrence, use: ").unwrap();
+    let line = format!("\"$0\" run --json --attempts 1 {} job -- printenv TENURE_SCHEDULED_AT", flags.trim());
+    let repeated =
+        RunProcess::of(node.program("sh").args(["-c", &line, support::binary()])).ends_as("succeeded", 0);
+    assert_eq!(repeated.output(), format!("{}:00Z", daily.key(0)));
+    let scheduled = daily.run(&node, "other", "true").ends_as("succeeded", 0);
+    assert_eq!(repeated.report()["cooldown_ms"], scheduled.report()["cooldown_ms"]);
+    daily.run(&node, "job", "true").ends_as("skipped", 0);
+}
+
+#[test]
+fn key_beside_cron_is_checked_and_registers_nothing() {
+    let (node, daily) = (Server::start(), Daily::new());
+    let run = |key: &str| daily.run(&node, &format!("--once-for {key} job"), "true");
+    for (key, fault) in [("v1", "is no time"), (&daily.key(-1), "in the future")] {
+        let stderr = run(key).ends_as("not_started", 2).stderr;
+        assert!(stderr.contains(fault) && stderr.contains(&daily.key(0)), "{stderr}");
+    }
+    node.done(&words("namespace set default --release-cooldown-max 72h"));
+    for (days_ago, warns) in [(2, false), (3, true)] {
+        let ended = run(&daily.key(days_ago).to_lowercase()).ends_as("succeeded", 0);
+        assert_eq!(ended.report()["occurrence"], daily.key(days_ago));
+        assert_eq!(ended.stderr.contains("could have expired"), warns);
+    }
+    assert!(record(&node)["schedule"].is_null());
+}
+
+#[test]
+fn late_or_paused_run_does_not_start() {
+    let (node, daily) = (Server::start(), Daily::new());
+    let verdict = |flags| {
+        daily.run(&node, flags, "true").ends_as("not_started", 0).report()["declined"]["verdict"].take()
+    };
+    let pause = |paused| {
+        support::http(
+            node.clients(),
+            &post_request("/v1/jobs/pause", &json!({"name": "job", "paused": paused})),
+        )
+    };
+    assert_eq!(verdict("--catch-up 1h --at-most-once job"), "too_late");
+    pause(true);
+    assert_eq!(verdict("job"), "paused");
+    assert_eq!(record(&node)["attempts"], json!([]));
+    pause(false);
+    daily.run(&node, "--catch-up 3h --timeout 0 job", "true").ends_as("succeeded", 0);
+}
+
+#[test]
+fn scheduler_outlasts_its_token_file() {
+    let member = Server::secured();
+    let file = member.path("copy.token");
+    std::fs::copy(member.path("operator/admin.token"), &file).unwrap();
+    let cron = Daily::new().cron();
+    let job = |more: &[&str]| {
+        by_token(
+            &member,
+            &file,
+            &[&["run", "job", "--json", "--zone", "UTC", "--cron", &cron], more].concat(),
+        )
+    };
+    RunProcess::of(&mut job(&["--", "false"])).ends_as("failed", 1);
+    let mut command = job(&words("--repeat --catch-up 3h --attempts 3 --retry-after 10ms"));
+    let mut run = RunProcess::of(command.args(["--", "sh", "-c", "! rm \"$0\"", &file]));
+    until("the retry succeeds", || {
+        assert!(!run.has_ended(), "{}", run.stderr());
+        run.stdout().contains("\"succeeded\"")
+    });
+}
+
+#[test]
+fn ambiguous_days_cause_a_warning() {
+    let (code, stderr) = support::said(&mut support::tenure(&["schedule", "0 0 */2 * mon", "--zone", "UTC"]));
+    assert!(code == Some(0) && stderr.contains("warning: "), "{stderr}");
+}
+
 mod slow {
     use super::*;
 
     #[test]
-    fn guardian_that_dies_during_the_sleep_is_replaced() {
-        let node = Server::start();
-        let due = OffsetDateTime::now_utc() + Duration::seconds(75);
-        let run = Daily(due).run(&node, "--repeat job", "true");
-        until("it sleeps", || run.stderr().contains("leaves out"));
-        nix::sys::signal::kill(run.guardian(), Signal::SIGKILL).unwrap();
-        std::thread::sleep((due.replace_second(0).unwrap() - OffsetDateTime::now_utc()).unsigned_abs());
-        until("it has run", || run.stdout().ends_with('\n'));
-        assert!(run.stdout().contains("\"succeeded\""), "{}", run.stderr());
+    fn scheduler_does_not_follow_a_replaced_cluster() {
+        let mut node = Server::start();
+        let run = Daily::new().run(&node, "--repeat --ttl 3s --patience 2s job", "echo began; sleep 600");
+        request_run(&node);
+        until("it runs", || run.stdout().contains("began"));
+        node.kill();
+        std::fs::remove_dir_all(node.path("data")).unwrap();
+        node.start_again();
+        assert!(run.ends_as("not_started", 3).stderr.contains("never switches"));
+        assert!(record(&node).is_null());
     }
 }
