@@ -3,6 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use lease::batches::Command;
+use lease::job_records::JobChange;
+use lease::{Change, JOB_RECORDS_SINCE, Outcome};
+
 macro_rules! define_counters {
     ($($counter:ident = $text:literal,)*) => {
         /// A kind of event that is counted.
@@ -116,6 +120,12 @@ define_counters! {
     JobRepeatedAfterCrash = "jobs: successes repeated after a crash",
     JobRepeatedAfterExpiry = "jobs: successes repeated after the marker had ended",
     JobReported = "jobs: reports accepted",
+    JobRecordsEnabled = "jobs: upgrades to records",
+    JobDetailsReported = "jobs: reports with details applied",
+    JobRegistered = "jobs: registrations applied",
+    JobPaused = "jobs: pauses applied",
+    JobResumed = "jobs: resumes applied",
+    JobRequested = "jobs: requests for a run applied",
     JobExcused = "jobs: other runs excused by a revoke or by lost commits",
     KeyLocked = "keys: locks taken",
     KeyLockAwaited = "keys: waits for another holder's key",
@@ -176,6 +186,24 @@ impl fmt::Display for Totals {
             writeln!(f, "{sum:>12}  {runs:>8}  {}", counter.as_str())?;
         }
         Ok(())
+    }
+}
+
+/// The counter of an applied command that concerns the records of jobs.
+pub(crate) fn job_counter(command: &Command, outcome: &Outcome) -> Option<Counter> {
+    match (command, outcome) {
+        (Command::Set { changes, .. }, Outcome::Set { .. }) => {
+            changes.contains(&Change::ClusterVersion(JOB_RECORDS_SINCE)).then_some(Counter::JobRecordsEnabled)
+        }
+        (Command::ReportAttempt { .. }, Outcome::Done) => Some(Counter::JobDetailsReported),
+        (Command::ChangeJob { change, .. }, Outcome::Done) => match **change {
+            JobChange::Register { .. } => Some(Counter::JobRegistered),
+            JobChange::Pause { .. } => Some(Counter::JobPaused),
+            JobChange::Resume => Some(Counter::JobResumed),
+            JobChange::Run { .. } => Some(Counter::JobRequested),
+            _ => None,
+        },
+        _ => None,
     }
 }
 

@@ -2,13 +2,14 @@
 //! and replica responses to API replies.
 
 mod replies;
+mod reports;
 
 use api::calls::{Call, Reply};
 use api::wire::Code;
 use lease::batches::Command;
 use lease::{
-    AttemptEnd, AttemptOutcome, ClaimAll, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Seq,
-    Successor, TTL_DEFAULT, Token, Ttl, Value,
+    ClaimAll, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Seq, Successor, TTL_DEFAULT, Token,
+    Ttl, Value,
 };
 use replica::{
     Absence, AcquireOptions, Answer, GrantIdentity, Handle, Patience, PoolRequest, Reading, TransferPolicy,
@@ -17,6 +18,7 @@ use replica::{
 
 use crate::workload::{NAMES, index};
 pub(crate) use replies::{Subject, confirmed_grants, error_reply, reply};
+pub(crate) use reports::schedule;
 
 /// A request to a replica.
 pub(crate) enum ReplicaRequest {
@@ -129,32 +131,12 @@ impl Leases {
                 let named = self.named(&transfer.name, Some(transfer.instance));
                 ReplicaRequest::Command(command, Some(named), heir, deadline(transfer.deadline_ms))
             }
-            Call::Report(report) => {
-                let outcome = |name: &String| {
-                    parsed(AttemptOutcome::KNOWN.iter().find(|it| it.as_str() == name).ok_or("outcome"))
-                };
-                let end = report.outcome.as_ref().map(outcome).zip(report.ran_ms);
-                let command = Command::Report {
-                    token: Token::from_u64(report.token),
-                    report: lease::Report {
-                        schedule: None,
-                        occurrence: parsed(Name::parse(&report.occurrence)),
-                        started_at_ms: report.started_at_ms,
-                        end: end.map(|(outcome, ran_ms)| AttemptEnd {
-                            outcome: *outcome,
-                            ran_ms,
-                            exit_code: None,
-                        }),
-                    },
-                };
-                let named = self.named(&report.name, report.instance);
-                ReplicaRequest::Command(
-                    command,
-                    Some(named),
-                    TransferPolicy::Wait,
-                    deadline(report.deadline_ms),
-                )
-            }
+            Call::Report(call) => self.report(reports::plain(&call), &call, call.deadline_ms),
+            Call::ReportAttempt(call) => self.report(
+                reports::detailed(&call),
+                &call.report,
+                call.deadline_ms.or(call.report.deadline_ms),
+            ),
             Call::Wait(wait) => {
                 ReplicaRequest::Wait(self.key(&wait.name), wait.after.map(lease::Revision), wait.timeout_ms)
             }
@@ -180,6 +162,11 @@ impl Leases {
             ttl: ttl(ttl_ms),
             value: None,
         }
+    }
+
+    fn report(&self, command: Command, call: &api::wire::Report, deadline_ms: Option<u64>) -> ReplicaRequest {
+        let named = self.named(&call.name, call.instance);
+        ReplicaRequest::Command(command, Some(named), TransferPolicy::Wait, deadline(deadline_ms))
     }
 
     fn named(&self, name: &str, instance: Option<u64>) -> GrantIdentity {

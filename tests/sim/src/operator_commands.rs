@@ -2,16 +2,18 @@
 //! arrives.
 
 use lease::batches::Command;
+use lease::job_records::JobChange;
 use lease::keys::{Branch, KeyRange, Operation, PutLease, Txn};
 use lease::{
-    Change, Claim, END_COOLDOWN_SINCE, Entity, Instance, Key, LOCKS_SINCE, Name, Namespace, RECLAIM_SINCE,
-    Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused, Value,
+    Change, Claim, END_COOLDOWN_SINCE, Entity, Instance, JOB_RECORDS_SINCE, Key, LOCKS_SINCE, Name,
+    Namespace, RECLAIM_SINCE, Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused,
+    Value,
 };
 use replica::GrantIdentity;
 
 use crate::front_end;
-use crate::rng::Rng;
-use crate::workload::NATIVE_VERSION;
+use crate::rng::{MILLI, Rng};
+use crate::workload::{MARKERS, NAMES, NATIVE_VERSION, NIGHTLY, NIGHTLY_LEASES, index};
 
 pub(crate) fn pin(key: &Key) -> Command {
     let (entity, why) = (front_end::parsed(Entity::parse("op")), front_end::parsed(Reason::parse("")));
@@ -33,8 +35,8 @@ pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) 
     Command::Revoke { token, why: front_end::parsed(Reason::parse("r")), when, heir }
 }
 
-/// Sometimes picks a command of the locks or jobs workload: the upgrade, the deletion of a job's
-/// reports, a step towards a reclaim, a revoke of one of the last two grants that ended or the end of
+/// Sometimes picks a command of the locks or jobs workload: the upgrade, the deletion or change of a
+/// job, a step towards a reclaim, a revoke of one of the last two grants that ended or the end of
 /// its cooldown, or a new value.
 pub(crate) fn for_locks<H: AsRef<str>>(
     rng: &mut Rng,
@@ -49,6 +51,10 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     }
     if table.jobs().get(&key.namespace, key.name.as_str()).is_some() && rng.one_in(8) {
         return Some(Command::ForgetJob { key: key.clone() });
+    }
+    let is_of_job = NIGHTLY_LEASES.contains(&index(key.name.as_str()));
+    if is_of_job && settings.cluster_version >= JOB_RECORDS_SINCE - 1 && rng.one_in(3) {
+        return Some(upgrade_or_change_job(rng, table, &key.namespace));
     }
     if settings.cluster_version >= RECLAIM_SINCE && rng.one_in(3) {
         return use_or_reclaim(rng, table);
@@ -67,6 +73,32 @@ pub(crate) fn for_locks<H: AsRef<str>>(
         ttl: Ttl::ZERO,
         value: front_end::parsed(Value::parse("op")),
     })
+}
+
+/// The upgrade waits for a report, so that there are attempts to migrate. Earlier changes are refused.
+fn upgrade_or_change_job(rng: &mut Rng, table: &Table, namespace: &Namespace) -> Command {
+    let settings = table.settings();
+    let is_known = table.jobs().get(namespace, NAMES[NIGHTLY]).is_some();
+    if is_known && settings.cluster_version < JOB_RECORDS_SINCE {
+        let changes = vec![Change::ClusterVersion(JOB_RECORDS_SINCE)];
+        return Command::Set { version: settings.version, changes };
+    }
+    let at_ms = table.now().as_nanos() / MILLI;
+    let by = front_end::parsed(Reason::parse("op"));
+    let change = match rng.below(4) {
+        0 if is_known => JobChange::Pause { by },
+        1 if is_known => JobChange::Resume,
+        2 if is_known => {
+            let occurrence = front_end::parsed(Name::parse(&rng.within(&MARKERS).to_string()));
+            JobChange::Run { occurrence, scheduled_at_ms: at_ms, by }
+        }
+        _ => {
+            let schedule = front_end::schedule(rng.pick(&["@daily", "@hourly"]));
+            JobChange::Register { schedule, is_respelled: rng.one_in(4) }
+        }
+    };
+    let key = Key { namespace: namespace.clone(), name: front_end::parsed(Name::parse(NAMES[NIGHTLY])) };
+    Command::ChangeJob { key, at_ms, change: Box::new(change) }
 }
 
 /// Uses or reclaims a namespace and a keyspace that no client knows.

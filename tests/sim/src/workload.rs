@@ -105,9 +105,11 @@ pub(crate) fn pick_version(rng: &mut Rng, workload: Workload) -> u32 {
     if rng.one_in(4) { 0 } else { NATIVE_VERSION }
 }
 
-/// Picks the first cluster version of a jobs run. Jobs need version 3.
+/// Picks the first cluster version of a jobs run. Jobs need version 3. The operator upgrades an
+/// older cluster later.
 pub(crate) fn pick_jobs_version(rng: &mut Rng) -> u32 {
-    if rng.one_in(4) { lease::LOCKS_SINCE } else { lease::CLUSTER_VERSION_KNOWN }
+    let newest = lease::CLUSTER_VERSION_KNOWN;
+    rng.pick(&[lease::LOCKS_SINCE, lease::JOB_RECORDS_SINCE - 1, newest, newest])
 }
 
 /// Picks the first cluster version of a keys run. An older cluster is upgraded later.

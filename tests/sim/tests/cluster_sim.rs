@@ -10,7 +10,11 @@ use sim::{RunSummary, Trace, Violation};
 type Run = fn(u64, Trace) -> (RunSummary, Result<(), Violation>);
 
 /// Runs seeds from 0 until each of `events` has occurred. All these seeds must be clean.
-fn check_coverage(run: Run, seeds: u64, events: &[Counter]) {
+fn check_coverage(
+    run: impl Fn(u64, Trace) -> (RunSummary, Result<(), Violation>),
+    seeds: u64,
+    events: &[Counter],
+) {
     let mut missing = events.to_vec();
     for seed in 0..seeds {
         let (summary, checked) = run(seed, Trace::Off);
@@ -59,6 +63,25 @@ fn both_stores_run_jobs_through_outages() {
             run,
             40,
             &[JobStarted, JobStartedOnce, JobFoundDone, JobCooldownAfterBelief, JobReported],
+        );
+    }
+}
+
+#[test]
+fn both_stores_change_job_records_after_an_upgrade() {
+    use Counter::*;
+    for run in [run_jobs, run_postgres_jobs] {
+        let upgraded = |seed, trace| {
+            let (mut summary, checked) = run(seed, trace);
+            if summary.counters.get(JobRecordsEnabled) == 0 {
+                summary.counters = Default::default();
+            }
+            (summary, checked)
+        };
+        check_coverage(
+            upgraded,
+            100,
+            &[JobDetailsReported, JobRegistered, JobPaused, JobResumed, JobRequested],
         );
     }
 }

@@ -17,7 +17,7 @@ use tenure_client::machine::steps::{Effect, Input};
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
 use crate::clock::{Rate, Seconds};
-use crate::counters::Counter;
+use crate::counters::{Counter, job_counter};
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{
@@ -245,6 +245,9 @@ fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &BatchResult) {
         }
     }
     for (request, outcome) in batch.requests.iter().zip(&applied.outcomes) {
+        if let Some(counter) = job_counter(&request.command, outcome) {
+            summary.counters.count(counter);
+        }
         match (&request.command, outcome) {
             (Command::Extend { .. }, Outcome::Extended(_)) => summary.counters.count(Counter::Extended),
             (Command::GrantNext(grant), Outcome::Granted(_)) => {

@@ -33,6 +33,7 @@ impl Subject {
             Call::Extend(call) => &call.name,
             Call::Release(call) => &call.name,
             Call::Report(call) => &call.name,
+            Call::ReportAttempt(call) => &call.report.name,
             Call::Acquire(call) => &call.name,
             Call::Wait(call) => &call.name,
             Call::Get(call) => &call.name,

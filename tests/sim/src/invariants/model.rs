@@ -12,7 +12,7 @@
 )]
 mod twin;
 
-use lease::{Recovery, Token};
+use lease::{Outcome, Recovery, Token};
 use replica::postgres::Content;
 
 use self::twin::Twin;
@@ -67,6 +67,10 @@ impl Model {
                 twin.now,
                 twin.revision
             ));
+        }
+        // Only commands with this outcome change a job's record.
+        if entry.applied.outcomes.contains(&Outcome::Done) {
+            twin.check_records(table)?;
         }
         Ok(())
     }

@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use api::calls::{Call, Reply};
+use api::calls::{Call, Reply, ReportAttempt};
 use api::wire::{self, Code, Problem};
 use lease::planted;
 use tenure_client::machine::steps::Response;
@@ -214,9 +214,10 @@ impl JobCall {
     }
 
     /// Reports the start or the outcome of a run. Reports decide nothing, but they become part of
-    /// the state that the members must agree on.
+    /// the state that the members must agree on. Some have a schedule or details, which an older
+    /// cluster version must refuse.
     async fn report(&self, token: u64, has_succeeded: Option<bool>) {
-        let report = Call::Report(wire::Report {
+        let report = wire::Report {
             namespace: api::NAMESPACE_DEFAULT.to_owned(),
             name: NAMES[NIGHTLY].to_owned(),
             token,
@@ -225,9 +226,19 @@ impl JobCall {
             started_at_ms: self.session.now().as_nanos() / MILLI,
             ran_ms: has_succeeded.map(|_| self.length.as_millis() as u64),
             outcome: has_succeeded.map(|yes| if yes { "succeeded" } else { "failed" }.to_owned()),
+            cron: token.is_multiple_of(3).then(|| "@daily".to_owned()),
             ..Default::default()
-        });
-        if self.session.call(report, self.request_timeout).await.is_ok() {
+        };
+        let call = if (token ^ self.instance).is_multiple_of(2) {
+            let mut call = ReportAttempt::default();
+            *call.report = report;
+            call.reason = (has_succeeded == Some(false)).then(|| "error".to_owned());
+            call.attempts = Some(4);
+            Call::ReportAttempt(call)
+        } else {
+            Call::Report(report)
+        };
+        if self.session.call(call, self.request_timeout).await.is_ok() {
             self.session.count(Counter::JobReported);
         }
     }
