@@ -5,7 +5,7 @@ use serde_json::json;
 use support::{Server, post_request, until};
 use time::{Duration, OffsetDateTime};
 
-use crate::common::locks::{holder, is_free, json, start, waiter, words};
+use crate::common::locks::{JOB, holder, is_free, json, start, waiter, words};
 use crate::common::runs::{RunProcess, is_alive};
 use crate::tokens::by_token;
 
@@ -267,12 +267,13 @@ mod slow {
     #[test]
     fn scheduler_does_not_follow_a_replaced_cluster() {
         let mut node = Server::start();
-        let run = Daily::new().run(&node, "--repeat --ttl 3s --patience 2s job", "echo began; sleep 600");
+        let run = Daily::new().run(&node, "--repeat --ttl 5m --patience 2s job", JOB);
         request_run(&node);
-        until("it runs", || run.stdout().contains("began"));
+        until("it runs", || !run.stdout().is_empty());
         node.kill();
         std::fs::remove_dir_all(node.path("data")).unwrap();
         node.start_again();
+        run.signal(Signal::SIGUSR2);
         assert!(run.ends_as("not_started", 3).stderr.contains("never switches"));
         assert!(record(&node).is_null());
     }
