@@ -133,3 +133,50 @@ fn forget_with_a_prefix_deletes_only_those_jobs() {
     assert_eq!(node.done(&["jobs", "--forget", "--prefix", "old/"]), "2\n");
     assert!(node.done(&["jobs"]).starts_with("older\t"));
 }
+
+/// Registers a daily job as of three days ago, and returns the key of an occurrence that it has missed.
+fn register(node: &Server) -> String {
+    let job = json!({"name": "job", "cron": "0 3 * * *", "zone": "UTC", "now_ms": hours_ago(72)});
+    call(node, "/v1/jobs/register", &job);
+    let page: Value = serde_json::from_str(&node.done(&["jobs", "--json"])).unwrap();
+    page["jobs"][0]["schedule"]["missed"][1].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn paused_job_says_so_and_cannot_be_run() {
+    let node = Server::start();
+    assert!(support::said(&mut node.command(&["jobs", "job", "--pause"])).1.contains("not_found"));
+    register(&node);
+    let is_paused = || node.on_terminal("jobs").concat().contains("is paused: by");
+    assert_eq!(node.done(&["jobs", "job", "--pause"]), "job\tpaused\n");
+    assert!(is_paused());
+    assert!(support::get(node.clients(), "/metrics").text.contains("tenure_job_paused{"));
+    assert!(node.fails(&["jobs", "job", "--run"], 2).contains("Resume it first"));
+    node.fails(&["jobs", "job", "--max-age", "1h"], 1);
+    assert_eq!(node.done(&["jobs", "job", "--resume"]), "job\tresumed\n");
+    assert!(!is_paused());
+    for flags in [&["--run"][..], &["job", "--pause", "--resume"], &["--prefix", "j", "--pause"]] {
+        node.fails(&[&["jobs"], flags].concat(), 2);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn request_waits_for_a_scheduler_and_runs_once() {
+        let node = Server::start();
+        let key = register(&node);
+        let typed = key.replace('T', " ");
+        let run = ["jobs", "job", "--run", &typed];
+        assert!(node.fails(&run, 1).contains("error[not_started]"));
+        let repeat = ["run", "--cron", "0 3 * * *", "--zone", "UTC", "--repeat", "job", "--", "true"];
+        let _scheduler = support::Process::spawn(node.command(&repeat));
+        support::until("it has succeeded", || {
+            node.done(&["jobs", "job"]).contains(&format!("{key}\tsucceeded"))
+        });
+        assert!(node.fails(&run, 1).contains("is done"));
+        let started = node.done(&run[..3]);
+        assert_eq!(started.split('\t').next().unwrap().len(), key.len() + ":00".len(), "{started}");
+    }
+}

@@ -1,22 +1,25 @@
-//! `tenure jobs`: shows, checks and deletes the reports of scheduled jobs.
+//! `tenure jobs`: shows, checks, starts, pauses and forgets scheduled jobs.
 
 mod check;
+mod control;
+mod records;
 mod view;
 
 use std::time::Duration;
 
-use api::calls::{Call, Reply};
-use api::wire::{ForgetJob, JobPage, JobView, ListJobs};
+use api::calls::{Call, JobRecordPage, JobRecordView, Reply};
+use api::wire::{ForgetJob, JobView, ListJobs};
 use clap::{ArgGroup, Args};
 use futures_util::future::try_join_all;
 use serde_json::json;
 use tenure_client::Session;
 
-use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
+use crate::connect::{NamespaceArgs, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, JsonFlag, print, print_done, say};
 use crate::parse;
 use crate::selection::Selection;
+use records::Records;
 use view::View;
 
 /// Says which runs are reported, for a user who finds none.
@@ -25,7 +28,7 @@ const ORIGIN: &str = "only runs with --cron, --once-each or --once-for are repor
 /// The most jobs that are forgotten concurrently.
 const FORGETS_MAX: usize = 256;
 
-/// Show what scheduled jobs ran, or check that one has succeeded.
+/// Show what scheduled jobs ran. Check, run or pause one.
 ///
 /// Jobs are the runs with --cron, --once-each or --once-for, and their equivalents in the libraries.
 ///
@@ -35,7 +38,7 @@ const FORGETS_MAX: usize = 256;
 /// since the last success).
 ///
 /// With a name, each recent attempt has a row, the newest first. Columns: OCCURRENCE; STATE;
-/// HOLDER; STARTED; RAN FOR; EXIT CODE; TOKEN.
+/// HOLDER; STARTED; RAN FOR; EXIT CODE; TOKEN. A terminal adds REASON, which --json has too.
 ///
 /// STATE is running, succeeded, failed, terminated (stopped or interrupted), timed_out (stopped at
 /// --max-time), wait_timed_out (an earlier run was in its way) or lost (the grant
@@ -44,8 +47,9 @@ const FORGETS_MAX: usize = 256;
 /// Piped output is tab-separated, without a header.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("subject").args(["name", "prefix"])))]
+#[command(group(ArgGroup::new("control").requires("name").conflicts_with_all(["max_age", "forget", "prefix", "all_namespaces"])))]
 pub(crate) struct Jobs {
-    /// The job's name. If it has no reports, the exit code is 1.
+    /// The job's name. If the cluster does not know it, the exit code is 1.
     #[arg(value_parser = parse::name(), conflicts_with_all = ["prefix", "all_namespaces"])]
     name: Option<String>,
     #[command(flatten)]
@@ -58,6 +62,16 @@ pub(crate) struct Jobs {
     /// occurrences stay done.
     #[arg(long, requires = "subject", conflicts_with = "max_age")]
     forget: bool,
+    /// Have a scheduler run the job now, and wait for the start. KEY repeats a failed or missed
+    /// occurrence, such as 2026-12-26T03:00. If no scheduler starts it, the exit code is 1.
+    #[arg(long, value_name = "KEY", group = "control", num_args = 0..=1, action = clap::ArgAction::Set)]
+    run: Option<Vec<String>>,
+    /// Start no run of the job until --resume. The skipped times are not caught up.
+    #[arg(long, group = "control")]
+    pause: bool,
+    /// End a pause.
+    #[arg(long, group = "control")]
+    resume: bool,
     /// Include the columns of the schedule in piped output.
     #[arg(long)]
     wide: bool,
@@ -80,12 +94,20 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
     };
     runtime()?.block_on(async {
         let session = args.cluster.connect().await?;
+        let records = Records::open(&session, args.cluster.patience).await?;
+        match &args.name {
+            Some(name) if args.run.is_some() => return control::run(args, &records, name).await,
+            Some(name) if args.pause || args.resume => return control::pause(args, &records, name).await,
+            _ => {}
+        }
         let is_one_namespace = call.namespace.is_some();
-        let mut page = read(&session, call.clone(), args.cluster.patience).await?;
+        let mut page = records.read(call.clone()).await?;
         // The run that blocks the others is an older attempt.
-        let is_blocked = |job: &JobView| job.attempts.first().is_some_and(|it| it.state == "wait_timed_out");
+        let is_blocked = |record: &JobRecordView| {
+            record.job.attempts.first().is_some_and(|it| it.state == "wait_timed_out")
+        };
         if args.name.is_none() && args.json.format() != Format::Json && page.jobs.iter().any(is_blocked) {
-            page = read(&session, ListJobs { attempts: None, ..call }, args.cluster.patience).await?;
+            page = records.read(ListJobs { attempts: None, ..call }).await?;
         }
         if page.jobs.is_empty() && is_one_namespace && !args.forget && args.max_age.is_none() {
             crate::nothing_found::explain("matching jobs", &args.cluster).await;
@@ -93,50 +115,40 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
         match &args.name {
             None if args.forget => forget_all(args, &session, &page.jobs).await,
             None => show_jobs(args, &page),
-            Some(name) if args.forget => forget(args, &session, name, page.jobs.first()).await,
+            Some(name) if args.forget => {
+                forget(args, &session, name, page.jobs.first().map(|it| &it.job)).await
+            }
             Some(name) => show_job(args, name, &page),
         }
     })?;
     Ok(Exit::Done)
 }
 
-/// Reads all pages, and joins them.
-async fn read(session: &Session, mut call: ListJobs, patience: Duration) -> Result<JobPage, Failure> {
-    let mut jobs = Vec::new();
-    loop {
-        let reply = session.execute(Call::Jobs(call.clone()), patience).await;
-        let reply = reply.map_err(|error| Failure::from(error).of_new_command("`tenure jobs`"))?;
-        let Reply::Jobs(page) = reply else { return Err(unexpected_reply()) };
-        jobs.extend(page.jobs);
-        if page.next.is_none() {
-            return Ok(JobPage { jobs, ..page });
-        }
-        call.after = page.next;
-    }
-}
-
-fn show_jobs(args: &Jobs, page: &JobPage) -> Result<(), Failure> {
+fn show_jobs(args: &Jobs, page: &JobRecordPage) -> Result<(), Failure> {
     let view = View { format: args.json.format(), now_ms: page.now_ms };
     if view.format == Format::Table && page.jobs.is_empty() {
         say(format!("no jobs to show; {ORIGIN}"));
         return Ok(());
     }
-    let is_wide =
-        args.wide || (view.format == Format::Table && page.jobs.iter().any(|job| job.schedule.is_some()));
+    let schedules = || page.jobs.iter().flat_map(|it| &it.job.schedule);
+    let is_table = view.format == Format::Table;
+    let is_wide = args.wide || (is_table && schedules().next().is_some());
     let columns = if is_wide { view::JOB_TITLES.len() } else { view::NARROW_COLUMNS };
-    if !is_wide
-        && view.format != Format::Json
-        && page.jobs.iter().flat_map(|job| &job.schedule).any(|it| it.overdue > 0)
-    {
-        say("a job is overdue; --wide shows which");
+    if view.format != Format::Json {
+        if !is_wide && schedules().any(|it| it.overdue > 0) {
+            say("a job is overdue; --wide shows which");
+        }
+        for note in page.jobs.iter().flat_map(view::notes) {
+            say(note);
+        }
     }
     let row = |job: &JobView| args.selection.row(&job.namespace, view.job(job)[..columns].to_vec());
-    let rows: Vec<_> = page.jobs.iter().map(row).collect();
+    let rows: Vec<_> = page.jobs.iter().map(|it| row(&it.job)).collect();
     Ok(print(view.format, &args.selection.titles(&view::JOB_TITLES[..columns]), &rows, page)?)
 }
 
-fn show_job(args: &Jobs, name: &str, page: &JobPage) -> Result<(), Failure> {
-    let Some(job) = page.jobs.first() else {
+fn show_job(args: &Jobs, name: &str, page: &JobRecordPage) -> Result<(), Failure> {
+    let Some(record @ JobRecordView { job, .. }) = page.jobs.first() else {
         let message =
             format!("{} has no reports: it never ran, or was forgotten; {ORIGIN}", subject(args, name));
         return Err(Failure::new(Exit::Refused, "no_job", message));
@@ -148,11 +160,15 @@ fn show_job(args: &Jobs, name: &str, page: &JobPage) -> Result<(), Failure> {
         })?;
         return show_jobs(args, page);
     }
-    if let Some(schedule) = job.schedule.as_ref().filter(|_| view.format != Format::Json) {
-        say(view::summary(schedule));
+    if view.format != Format::Json {
+        for line in job.schedule.iter().map(view::summary).chain(view::notes(record)) {
+            say(line);
+        }
     }
-    let rows: Vec<_> = job.attempts.iter().map(|attempt| view.attempt(attempt)).collect();
-    Ok(print(view.format, &view::ATTEMPT_TITLES, &rows, page)?)
+    let has_reasons = view.format == Format::Table && !record.reasons.is_empty();
+    let columns = if has_reasons { view::ATTEMPT_TITLES.len() } else { view::NARROW_COLUMNS };
+    let rows: Vec<_> = job.attempts.iter().map(|it| view.attempt(it, record)[..columns].to_vec()).collect();
+    Ok(print(view.format, &view::ATTEMPT_TITLES[..columns], &rows, page)?)
 }
 
 /// A job without reports is no error, so that the command can be repeated.
@@ -169,9 +185,9 @@ async fn forget(args: &Jobs, session: &Session, name: &str, job: Option<&JobView
     print_done(args.json.format(), &["NAME", "RESULT"], &rows, &json, &format!("{subject} is {result}"))
 }
 
-async fn forget_all(args: &Jobs, session: &Session, jobs: &[JobView]) -> Result<(), Failure> {
+async fn forget_all(args: &Jobs, session: &Session, jobs: &[JobRecordView]) -> Result<(), Failure> {
     for part in jobs.chunks(FORGETS_MAX) {
-        try_join_all(part.iter().map(|job| delete(args, session, job))).await?;
+        try_join_all(part.iter().map(|it| delete(args, session, &it.job))).await?;
     }
     let count = jobs.len();
     let json = json!({"prefix": args.selection.prefix, "forgotten_jobs": count});

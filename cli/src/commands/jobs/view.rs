@@ -3,8 +3,10 @@
 //! A report has the wall clock of its runner, and "now" is that of a member. A time that is
 //! therefore slightly in the future has the age zero.
 
+use api::calls::JobRecordView;
 use api::wire::{JobAttempt, JobView, ScheduleView};
 
+use crate::exit::quoted;
 use crate::output::{Format, cell, format_millis, format_seconds};
 use crate::times::{ago, utc};
 
@@ -22,8 +24,8 @@ pub(super) const JOB_TITLES: [&str; 10] = [
 ];
 /// Scripts rely on this number of columns in a pipe.
 pub(super) const NARROW_COLUMNS: usize = 7;
-pub(super) const ATTEMPT_TITLES: [&str; 7] =
-    ["OCCURRENCE", "STATE", "HOLDER", "STARTED", "RAN FOR", "EXIT CODE", "TOKEN"];
+pub(super) const ATTEMPT_TITLES: [&str; 8] =
+    ["OCCURRENCE", "STATE", "HOLDER", "STARTED", "RAN FOR", "EXIT CODE", "TOKEN", "REASON"];
 
 /// Formats the rows of one response.
 pub(super) struct View {
@@ -52,7 +54,7 @@ impl View {
     }
 
     /// The cells of [`ATTEMPT_TITLES`].
-    pub(super) fn attempt(&self, attempt: &JobAttempt) -> Vec<String> {
+    pub(super) fn attempt(&self, attempt: &JobAttempt, record: &JobRecordView) -> Vec<String> {
         vec![
             attempt.occurrence.clone(),
             attempt.state.clone(),
@@ -61,6 +63,7 @@ impl View {
             cell(self.ran_for(attempt)),
             cell(attempt.exit_code),
             attempt.token.to_string(),
+            cell(record.reasons.get(&attempt.token.to_string())),
         ]
     }
 
@@ -77,6 +80,29 @@ pub(super) fn summary(ScheduleView { cron, zone, next_at_ms, missed, overdue }: 
     let label = if *overdue > 0 { "overdue; missed" } else { "missed earlier" };
     let missed = if missed.is_empty() { String::new() } else { format!("\n{label}: {}", missed.join(", ")) };
     format!("schedule: {cron} in {zone}; next run: {}{missed}", utc(*next_at_ms))
+}
+
+/// What the columns do not tell of a job.
+pub(super) fn notes(record: &JobRecordView) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some((by, at_ms)) = record.paused_by.as_ref().zip(record.paused_at_ms) {
+        notes.push(format!("is paused: by {} at {}. --resume ends that", quoted(by), utc(at_ms)));
+    }
+    if let Some(request) = &record.request {
+        notes.push(format!(
+            "waits for a scheduler to run {}, until {}",
+            request.key,
+            utc(request.expires_at_ms)
+        ));
+    }
+    match record.attention.as_deref() {
+        Some("over_time") => notes.push("has passed its time limit".to_owned()),
+        Some("out_of_attempts") => {
+            notes.push("is out of attempts; --run KEY repeats the occurrence".to_owned())
+        }
+        _ => {}
+    }
+    notes.iter().map(|note| format!("job {} {note}", quoted(&record.job.name))).collect()
 }
 
 /// When an attempt ended, in Unix milliseconds.

@@ -1,0 +1,92 @@
+//! `tenure jobs NAME --run`, `--pause` and `--resume`.
+
+use std::time::Duration;
+
+use api::calls::{Call, PauseJob, Reply, RequestedRun, RunJob};
+use api::wire::{JobAttempt, ListJobs};
+use serde_json::json;
+
+use super::records::Records;
+use super::{Jobs, subject};
+use crate::connect::unexpected_reply;
+use crate::exit::{Exit, Failure, quoted};
+use crate::output::{Format, format_seconds, print_done, say};
+use crate::times::utc;
+
+/// How long a scheduler may take from its poll to its start.
+const START_WITHIN_MS: u64 = 10_000;
+const READ_EVERY: Duration = Duration::from_millis(250);
+
+pub(super) async fn pause(args: &Jobs, records: &Records<'_>, name: &str) -> Result<(), Failure> {
+    let mut call = PauseJob::default();
+    call.namespace.clone_from(&args.cluster.namespace);
+    call.name = name.to_owned();
+    call.paused = args.pause;
+    records.change(Call::PauseJob(call)).await?;
+    if args.pause {
+        say(
+            "a run that has begun continues. Runners of 0.1.3 ignore the pause if they are queued, or if cron starts them",
+        );
+    }
+    let result = if args.pause { "paused" } else { "resumed" };
+    let json = json!({"namespace": args.cluster.namespace, "name": name, "paused": args.pause});
+    let rows = [vec![name.to_owned(), result.to_owned()]];
+    print_done(
+        args.json.format(),
+        &["NAME", "RESULT"],
+        &rows,
+        &json,
+        &format!("{} is {result}", subject(args, name)),
+    )
+}
+
+/// Requests a run, and waits for its start.
+pub(super) async fn run(args: &Jobs, records: &Records<'_>, name: &str) -> Result<(), Failure> {
+    let mut call = RunJob::default();
+    call.namespace.clone_from(&args.cluster.namespace);
+    call.name = name.to_owned();
+    call.key = args.run.iter().flatten().next().cloned();
+    let Reply::Requested(request) = records.change(Call::RunJob(call)).await? else {
+        return Err(unexpected_reply());
+    };
+    let within_ms = request.poll_ms + START_WITHIN_MS;
+    let within = format_seconds(within_ms);
+    if args.json.format() == Format::Table {
+        say(format!("requested {}; waiting up to {within} for a scheduler", request.key));
+    }
+    let list = ListJobs {
+        namespace: Some(args.cluster.namespace.clone()),
+        name: Some(name.to_owned()),
+        ..ListJobs::default()
+    };
+    let started =
+        tokio::time::timeout(Duration::from_millis(within_ms), start(records, list, &request)).await;
+    let Ok(attempt) = started else {
+        let message = format!(
+            "no scheduler has started {} of {} within {within}. The request stays until {}. It waits for a run \
+             that has begun, and only --repeat or a library's `schedule` takes it. If cron starts the job, run \
+             its line with --once-for KEY",
+            quoted(&request.key),
+            subject(args, name),
+            utc(request.expires_at_ms)
+        );
+        return Err(Failure::new(Exit::Refused, "not_started", message));
+    };
+    let json = json!({"namespace": args.cluster.namespace, "name": name, "attempt": attempt});
+    let rows = [vec![attempt.occurrence, attempt.state, attempt.holder]];
+    let summary = format!("{} has started", subject(args, name));
+    print_done(args.json.format(), &["OCCURRENCE", "STATE", "HOLDER"], &rows, &json, &summary)
+}
+
+/// Waits for an attempt of the request. A failed read is repeated, because the request is stored.
+async fn start(records: &Records<'_>, list: ListJobs, request: &RequestedRun) -> JobAttempt {
+    loop {
+        let page = records.read(list.clone()).await.unwrap_or_default();
+        let mut occurrences = page.jobs.into_iter().flat_map(|job| job.occurrences);
+        let begun = occurrences.find(|it| it.key == request.key && it.attempts > request.attempts_before);
+        if let Some(attempt) = begun.and_then(|it| it.last) {
+            return attempt;
+        }
+        tokio::time::sleep(READ_EVERY).await;
+    }
+}
