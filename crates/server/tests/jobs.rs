@@ -93,3 +93,40 @@ fn invalid_report_names_its_field() {
     }
     assert_eq!(node.get("/v1/jobs?attempts=33").field().as_deref(), Some("attempts"));
 }
+
+#[test]
+fn registered_job_is_listed_only_with_records() {
+    let node = Node::start();
+    let job = json!({"name": "job", "cron": "0 0 3 * * ?", "zone": "utc", "now_ms": 1});
+    assert_eq!(node.post("/v1/jobs/register", &job.to_string()).status, 204);
+    let record = &node.get("/v1/jobs/records").json()["jobs"][0];
+    assert_eq!(record["schedule"]["cron"], "0 3 * * *");
+    assert_eq!(record["occurrences"][1]["state"], "missed");
+    for path in ["/v1/jobs", "/v1/jobs?name=job"] {
+        assert_eq!(node.get(path).json()["jobs"], json!([]));
+    }
+}
+
+#[test]
+fn any_reason_is_stored_as_visible_text() {
+    let node = Node::start();
+    let mut report = start(&node, "job", "a");
+    report["outcome"] = "failed".into();
+    report["ran_ms"] = 1.into();
+    let body = json!({"report": report, "reason": format!("<b>\n\u{1b}[2J{}", "é".repeat(500))});
+    assert_eq!(node.post("/v1/jobs/report", &body.to_string()).status, 204);
+    let page = node.get("/v1/jobs/records").json();
+    let reason = page["jobs"][0]["reasons"][report["token"].as_str().unwrap()].as_str().unwrap();
+    assert!(reason.starts_with(r"<b>\n\u{1b}[2Jé") && reason.len() <= 256, "{reason}");
+}
+
+#[test]
+fn scheduler_with_a_fast_clock_waits_for_the_member() {
+    let node = Node::start();
+    let now_ms = node.get("/v1/jobs").json()["now_ms"].as_u64().unwrap();
+    let ahead = now_ms + 240_000;
+    let query = format!("name=job&cron={}+*+*+*+*&zone=UTC&repeat=true", ahead / 60_000 % 60);
+    let plan = node.get(&format!("/v1/schedule?{query}&now_ms={ahead}&started_ms={now_ms}")).json();
+    assert!(plan["due"].is_null(), "{plan}");
+    assert_eq!(plan["next"][0]["scheduled_at_ms"], ahead - ahead % 60_000);
+}

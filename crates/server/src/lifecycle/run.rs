@@ -121,7 +121,7 @@ impl Server {
                 .joining(has_joined || config.peer_join)
                 .accepting_clients_of(config.former_clusters.clone())
                 .with_peer_ca(config.peer_tls.as_ref().and_then(|files| files.ca.clone()))
-                .with_dev(config.dev)
+                .with_dev(config.dev || config.extend_after_max.is_some())
                 .with_extend_after_max(config.extend_after_max)
                 .with_access_control(access_control),
         );

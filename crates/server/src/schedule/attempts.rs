@@ -5,7 +5,7 @@ use api::wire::{Occurrence, Span};
 use lease::Quoted;
 
 use super::state::{Ledger, Stage};
-use super::{CATCH_UP_DEFAULT_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, seconds};
+use super::{CATCH_UP_DEFAULT_MS, DAY_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, seconds};
 
 const RETRY_AFTER_DEFAULT_MS: u64 = 10_000;
 /// After the time for catching up, an interrupted occurrence gets this many attempts. A job that
@@ -83,7 +83,7 @@ pub(crate) fn may_start(
             return reply;
         }
         Ok(ready) => {
-            reply.wait_ms = ready - ledger.clock_ms;
+            reply.wait_ms = (ready - ledger.clock_ms).min(DAY_MS);
             ("wait", format!("its next attempt is in {}", seconds(reply.wait_ms.saturating_add(999))))
         }
         Err(refusal) => refusal,

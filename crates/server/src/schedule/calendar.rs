@@ -22,7 +22,7 @@ const QUARTER_MS: u64 = 15 * MINUTE_MS;
 /// Dates and their days of the week repeat after 28 years.
 const CYCLE_DAYS: u64 = 29 * 366;
 /// Two schedules count as the same if this many of their latest occurrences are.
-const COMPARED_COUNT: usize = 32;
+const COMPARED_COUNT: usize = 64;
 /// How many following occurrences a plan lists.
 pub(super) const NEXT_COUNT: usize = 3;
 

@@ -58,7 +58,9 @@ pub(super) fn parse(cron: &str) -> Result<(Name, CronPattern), Problem> {
 /// Converts the form of Spring and NestJS, unless schedulers disagree on its meaning.
 fn without_seconds([second, minute, hour, day, month, weekday]: [&str; 6]) -> Result<String, &'static str> {
     let is_any = |field| matches!(field, "*" | "?");
-    let is_word = |it: &str| it.bytes().all(|byte| byte.is_ascii_alphabetic()) && !LONG_NAMES.contains(it);
+    let is_word = |it: &str| {
+        it.bytes().all(|byte| byte.is_ascii_alphabetic()) && !LONG_NAMES.contains(it.trim_end_matches('l'))
+    };
     let has_number = |it: &str| it.contains(|character: char| character.is_ascii_digit());
     if !matches!(second, "0" | "00") {
         Err("its seconds are not 0")

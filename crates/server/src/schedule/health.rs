@@ -130,7 +130,9 @@ impl Ledger<'_> {
         let last = self.attempt(&summary.last);
         let mut row = OccurrenceView::default();
         row.key = summary.key().to_owned();
-        row.scheduled_at_ms = schedule.and_then(|it| it.find(summary.key())).map(|it| it.scheduled_at_ms);
+        let at = schedule.and_then(|it| it.find(summary.key())).map(|it| it.scheduled_at_ms);
+        // A future key must not pass for the latest occurrence.
+        row.scheduled_at_ms = at.filter(|at| *at <= self.clock_ms + SKEW_MAX_MS);
         row.state = if self.is_over_time(&summary.last) { "over_time" } else { &last.state }.to_owned();
         row.attempts = summary.attempts;
         row.failures = summary.failures;

@@ -17,8 +17,8 @@ pub(crate) struct JobState {
     pub(crate) job: std::sync::Arc<Job>,
     /// The token of the current grant of its lease.
     pub(crate) live: Option<Token>,
-    /// The token of a grant that was released so recently that the report of its end may still come.
-    pub(crate) just_released: Option<Token>,
+    /// The token of the last grant that has ended, if a revoke ended it.
+    pub(crate) revoked: Option<Token>,
     /// Those of the keys in question whose markers are held or in a cooldown.
     pub(crate) taken: Vec<String>,
     /// Whether a limit on jobs refuses its reports.
@@ -44,7 +44,7 @@ pub(super) enum Stage {
     Interrupted,
     /// It failed or timed out, at this time.
     Failed(u64),
-    /// An attempt has succeeded, or a runner has given up its wait for the job's lease.
+    /// An attempt has succeeded or was revoked, or a runner has given up its wait for the job's lease.
     Closed,
 }
 
@@ -121,8 +121,13 @@ impl Ledger<'_> {
         let Some(OccurrenceSummary { last, .. }) = self.record.summary(key).filter(|_| !begins_again) else {
             return Stage::Untried;
         };
+        let reason = self.details(last).and_then(|it| it.reason.as_ref());
+        // A runner that obeys a revoke releases its grant, so only its reason tells of that.
+        let is_revoked = self.state.revoked == Some(last.token)
+            || reason.is_some_and(|it| it.as_str().starts_with("revoked"));
         match last.report.end.map(|end| end.outcome) {
-            None if [self.state.live, self.state.just_released].contains(&Some(last.token)) => Stage::Running,
+            None if self.state.is_running(last) => Stage::Running,
+            None | Some(AttemptOutcome::Terminated) if is_revoked => Stage::Closed,
             None | Some(AttemptOutcome::Terminated) => Stage::Interrupted,
             Some(AttemptOutcome::Failed | AttemptOutcome::TimedOut) => {
                 Stage::Failed(self.details(last).map_or(0, |it| it.reported_at_ms))

@@ -1,5 +1,7 @@
 //! The search against a walk over every minute, and the rules of a plan.
 
+mod fleet;
+
 use api::wire::{GetSchedule, SchedulePlan};
 
 use super::*;
@@ -33,6 +35,15 @@ fn both_searches_find_what_a_walk_finds() {
                 (start..=end).step_by(MINUTE_MS as usize).filter_map(|at| schedule.at(at)).collect();
             assert!(!walk.is_empty(), "{cron} {zone}");
             assert!(schedule.after(start - 1).take(walk.len()).eq(walk.clone()), "{cron} {zone}");
+            for occurrence in &walk {
+                assert_eq!(schedule.find(&occurrence.key).as_ref(), Some(occurrence), "{cron} {zone}");
+            }
+            let prepared = schedule.clone().prepared(start + 2 * DAY_MS).unwrap();
+            assert!(
+                prepared.is_prepared_for(start + 2 * DAY_MS) && !prepared.is_prepared_for(end + 30 * DAY_MS)
+            );
+            assert!(prepared.after(start - 1).take(walk.len()).eq(walk.clone()), "{cron} {zone}");
+            assert!(prepared.until(end).take(walk.len()).eq(walk.iter().rev().cloned()), "{cron} {zone}");
             assert!(schedule.until(end).take(walk.len()).eq(walk.into_iter().rev()), "{cron} {zone}");
         }
     }
@@ -78,4 +89,58 @@ fn caller_that_stays_is_told_of_each_occurrence_once() {
         assert_eq!((plan.due.is_some(), plan.warnings.len()), (is_due, warnings), "{late}");
         request.after_ms = Some(plan.after_ms);
     }
+}
+
+#[test]
+fn six_fields_are_accepted_unless_they_are_ambiguous() {
+    let normal = |cron| Schedule::parse(cron, "UTC").map(|it| it.text().cron.to_string());
+    for (six, five) in [
+        ("0 0 3 * * *", "0 3 * * *"),
+        ("00 */5 9-17 * * 1-5", "*/5 9-17 * * 1-5"),
+        ("0 0 9 ? * MON#1", "0 9 * * mon#1"),
+        ("0 0 9 ? * FRIL", "0 9 * * fril"),
+        ("0 30 2 L * ?", "30 2 l * *"),
+    ] {
+        assert_eq!(normal(six).unwrap(), five);
+    }
+    for (cron, cause) in [
+        ("*/10 * * * * *", "seconds"),
+        ("0 0 9 1-7 * MON", "both day fields"),
+        ("0 0 9 * * */2", "a step"),
+        ("0 0 9 ? * 2", "Quartz"),
+        ("0 12 * * ? *", "year"),
+        ("0 3 * * * 2027", "year"),
+        ("0 3 * * * UTC", "no day of the week"),
+        ("0 3 * * * /bin/backup", "no day of the week"),
+    ] {
+        assert!(normal(cron).unwrap_err().message.contains(cause), "{cron}");
+    }
+}
+
+#[test]
+fn step_beside_another_day_field_warns_of_kubernetes() {
+    let warns = |cron| Schedule::parse(cron, "UTC").unwrap().warning().is_some();
+    assert_eq!(
+        ["0 0 */2 * mon", "0 0 1 * */2", "0 0 */2 * *", "0 0 1 * mon"].map(warns),
+        [true, true, false, false]
+    );
+}
+
+#[test]
+fn weekdays_have_the_same_gaps_in_the_short_cycle() {
+    for days in ["*", "1-5", "sun", "mon", "sat,sun", "*/3", "mon#1", "5l"] {
+        let gap =
+            |months| Schedule::parse(&format!("0 9,17 * {months} {days}"), "UTC").unwrap().longest_gap_ms();
+        assert_eq!(gap("*").unwrap(), gap("1-12").unwrap(), "{days}");
+    }
+}
+
+#[test]
+fn only_a_current_key_can_be_one_of_once_each() {
+    let is_current = |key| is_key_of_unit(key, ms("2027-01-05T03:00"));
+    assert_eq!(
+        ["2027-01-05", "2027-01-04", "2027-W01", "2027-01", "2027-01-05T03:00Z"].map(is_current),
+        [true; 5]
+    );
+    assert_eq!(["2026-12-25", "2026-12", "2027-01-05T03:00", "v2"].map(is_current), [false; 4]);
 }

@@ -158,7 +158,7 @@ impl Service {
         Service { extend_after_ms_max: interval.map(|interval| interval.as_millis() as u64), ..self }
     }
 
-    /// With `--dev`, schedulers poll more often.
+    /// With `--dev`, and in a test server, schedulers poll more often.
     pub(crate) fn with_dev(mut self, is_dev: bool) -> Service {
         self.calendars.is_dev = is_dev;
         self

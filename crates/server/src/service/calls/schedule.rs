@@ -5,7 +5,7 @@ use std::time::Instant;
 use api::calls::{GetPlan, Plan, StartVerdict};
 use api::wire::{Code, Problem};
 use futures_util::future::join_all;
-use lease::{EndReason, Key, MARKER_INFIX, Name, SCHEDULES_SINCE, Table, Ttl};
+use lease::{EndReason, Key, MARKER_INFIX, Name, SCHEDULES_SINCE, Table};
 
 use crate::identity::{CallPermit, Caller, Operation, Scope};
 use crate::os::clock::wall_millis;
@@ -13,9 +13,6 @@ use crate::schedule::{JobState, SKEW_MAX_MS, cluster_time, may_start, plan, wron
 use crate::service::peer_query::{PeerQuery, admit};
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{Service, parse};
-
-/// How long after its release a runner may still report the end of its attempt.
-const REPORT_WITHIN: Ttl = lease::DEADLINE_DEFAULT;
 
 /// What a list needs to know of a job.
 pub(super) fn state_in(table: &Table, key: &Key) -> JobState {
@@ -66,7 +63,7 @@ impl Service {
         let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
         self.read_barrier_at(SCHEDULES_SINCE).await?;
         let clock_ms = cluster_time(parse::wall_time("now_ms", request.now_ms)?, wall_millis());
-        let state = JobState { just_released: None, ..self.job_state(&key, None) };
+        let state = self.job_state(&key, None);
         Ok(may_start(&schedule, &request, &state.at(clock_ms), occurrence))
     }
 
@@ -92,13 +89,12 @@ impl Service {
     /// Reads a job from this member's table, with the markers of `occurrence` and of its request.
     pub(super) fn job_state(&self, key: &Key, occurrence: Option<&str>) -> JobState {
         let mut state = JobState::default();
-        self.backend.peek(&mut |table, reading| {
+        self.backend.peek(&mut |table, _| {
             state = state_in(table, key);
             state.lacks_room = table.validate_job_capacity(&key.namespace, &key.name).is_err();
-            let release =
-                table.get(key).and_then(|lease| lease.last_end).filter(|end| end.why == EndReason::Released);
-            state.just_released =
-                release.filter(|end| end.at.until(reading.now) < REPORT_WITHIN).map(|end| end.token);
+            let end = table.get(key).and_then(|lease| lease.last_end);
+            state.revoked =
+                end.filter(|end| matches!(end.why, EndReason::Revoked { .. })).map(|end| end.token);
             let is_taken = |occurrence: &&str| {
                 let marker = Name::parse(&[key.name.as_str(), MARKER_INFIX, occurrence].concat());
                 marker.is_ok_and(|name| !table.is_free(&Key { namespace: key.namespace.clone(), name }))

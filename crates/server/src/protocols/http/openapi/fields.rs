@@ -28,14 +28,25 @@ fn limits(owner: &str, field: &str) -> Value {
         ("/leases/revoke", _) => Value::Null,
         ("/v1/search" | "Search", "text" | "holder") => text(NAME_BYTES_MAX),
         ("/v1/search" | "Search", "state") => json!({"enum": ["held", "cooldown", "pinned", "lost"]}),
-        ("/v1/jobs" | "ListJobs", "attempts") => range(1, lease::JOB_ATTEMPTS_MAX as u64),
+        ("/v1/jobs" | "/v1/jobs/records" | "ListJobs", "attempts") => {
+            range(1, lease::JOB_ATTEMPTS_MAX as u64)
+        }
+        ("/v1/jobs/plan" | "/v1/jobs/may-start" | "GetPlan" | "ReportAttempt", "attempts") => {
+            range(1, u32::MAX.into())
+        }
+        ("/v1/jobs/plan" | "/v1/jobs/may-start" | "GetPlan", "retry_after_ms")
+        | ("ReportAttempt", "max_time_ms") => range(0, u64::MAX),
+        ("/v1/jobs/may-start" | "RegisterJob", "now_ms") => range(0, crate::service::REPORT_MS_MAX),
         ("Report", "occurrence") => name(NAME_BYTES_MAX),
         ("Report", "started_at_ms" | "ran_ms") => range(0, crate::service::REPORT_MS_MAX),
         ("Report", "exit_code") => range(0, u8::MAX.into()),
         ("Report", "outcome") => {
             json!({"enum": lease::AttemptOutcome::KNOWN.iter().map(|it| it.as_str()).collect::<Vec<_>>()})
         }
-        ("/v1/leases" | "List" | "/v1/search" | "Search" | "/v1/jobs" | "ListJobs", "after") => {
+        (
+            "/v1/leases" | "List" | "/v1/search" | "Search" | "/v1/jobs" | "/v1/jobs/records" | "ListJobs",
+            "after",
+        ) => {
             json!({"pattern": "^([0-9a-fA-F]{2})+$"})
         }
         ("MemberChange", "id" | "old" | "new" | "to") => decimal(),
