@@ -63,7 +63,7 @@ class Member:
         body |= request.match_info
         if request.headers.get(CLUSTER_HEADER, self.cluster.id) != self.cluster.id:
             return web.json_response(error("bad_request", field=CLUSTER_HEADER), status=421)
-        route = body.pop("verb", "get")
+        route: str = body.pop("verb", "get")
         try:
             call = Call(VERBS.get(route, route), body, self.index, is_http=True)
             if PATIENCE_HEADER in request.headers:

@@ -27,6 +27,8 @@ TTL_MS = 12_000
 RUNNING_MAX = 16
 #: The longest test takes about 80 s.
 TIME_LIMIT_SECONDS = 150
+#: Each process of a fleet waits for its turn to start.
+START_SECONDS = 450
 
 
 @dataclass(frozen=True)
@@ -146,7 +148,7 @@ class Test:
 
     @contextlib.asynccontextmanager
     async def fleet(self, driver: Driver, starting: asyncio.Semaphore) -> AsyncIterator[Fleet]:
-        async with start_case(driver, starting) as case:
+        async with start_case(driver, starting, START_SECONDS + TIME_LIMIT_SECONDS) as case:
             if self.version:
                 member = await case.new_member_at(self.version)
             else:
