@@ -84,7 +84,7 @@ part cuts "$faults" 'torture_optimized cuts --runs 3'
 
 # Aliases for tests that the parts above include.
 part python "$py" 'tests/pytest clients/python/tests'
-part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,order,silence,members,secrets}.py -m "not slow"'
+part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,schedules,order,silence,members,secrets}.py -m "not slow"'
 part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tables}.py'
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'
@@ -102,7 +102,7 @@ part juju "$py" 'tests/pytest tests/system/juju'
 part openapi "$py" 'tests/pytest tests/system/openapi'
 part peers "$peers" 'tests/pytest tests/system/peers'
 part recipes "$py postgresql redis-server" 'tests/pytest tests/system/recipes'
-part schedule "$clients root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
+part schedule "$clients postgresql root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
 part services "$clients" 'tests/pytest tests/system/services'
 part week "$clients postgresql" 'tests/pytest tests/system/week'
 

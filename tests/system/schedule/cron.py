@@ -5,6 +5,7 @@ neither read nor change the real machine's crontabs. Its clock starts just befor
 """
 
 import contextlib
+import gzip
 import re
 import shlex
 import shutil
@@ -25,10 +26,11 @@ DUE = date(2024, 6, 1)
 LEAD = timedelta(seconds=5)
 LINE = re.compile(
     r"^(?P<minute>\d+) (?P<hour>\d+) \* \* \* .*tenure run --cron .* --zone (?P<zone>\S+) .*?"
-    r"(?P<name>\S+) -- (?P<program>/usr/local/bin/\S+).*$",
+    r"(?P<name>\S+) -c '(?P<program>\w+)[^|]*\| gzip > ?/var/backups/(?P<archive>\S+)'$",
     re.MULTILINE,
 )
 #: Hides the machine's crontabs, PAM rules and system log, and installs the files of the folder $1.
+#: All machines share its parent as /var/backups.
 SANDBOX = """
 for folder in /run /var/spool /etc/cron.d /etc/pam.d /usr/local/bin /dev/shm; do
   [ ! -d $folder ] || mount -t tmpfs -o mode=755 none $folder
@@ -37,6 +39,7 @@ for file in /etc/crontab /dev/log; do
   [ ! -e $file ] || mount --bind /dev/null $file
 done
 printf '%s required pam_permit.so\\n' auth account session >/etc/pam.d/cron
+mount --bind "$1/.." /var/backups
 install -m 755 "$1"/bin/* /usr/local/bin
 install -D -m 600 "$1/crontab" /var/spool/cron/crontabs/root
 shift
@@ -54,20 +57,20 @@ def unpack_cron() -> None:
     run("sh", "-ec", script, cwd=UNPACKED)
 
 
-def write_files(folder: Path, line: re.Match[str], variables: dict[str, str], log: Path) -> None:
-    """Writes a machine's crontab, and the two programs that its line names."""
+def write_files(folder: Path, lines: list[str], variables: dict[str, str], log: Path) -> None:
+    """Writes a machine's crontab, and a `tenure` that records its messages and its exit code."""
     (folder / "bin").mkdir(parents=True)
     settings = variables | {"PATH": "/usr/local/bin:/usr/bin:/bin", "MAILTO": ""}
-    lines = [*(f'{name}="{value}"' for name, value in settings.items()), line[0], ""]
-    (folder / "crontab").write_text("\n".join(lines))
+    header = [f'{name}="{value}"' for name, value in settings.items()]
+    (folder / "crontab").write_text("\n".join([*header, *lines, ""]))
     binary, output, code = (shlex.quote(str(path)) for path in (TENURE_BIN, log, folder / "code"))
-    scripts = {
-        "tenure": f'{binary} "$@" >>{output} 2>&1; echo $? >>{code}',
-        Path(line["program"]).name: f"exec {shlex.join(JOB)}",
-    }
-    for name, script in scripts.items():
-        (folder / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+    script = f'{binary} "$@" 2>>{output}; code=$?; echo $code >>{code}; exit $code'
+    write_program(folder, "tenure", script)
     (folder / "code").touch()
+
+
+def write_program(folder: Path, name: str, script: str) -> None:
+    (folder / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
 
 
 def start_daemon(stack: contextlib.ExitStack, folder: Path, start: datetime, log: Path) -> None:
@@ -94,7 +97,8 @@ def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal)
     folders = [journal.folder / machine.name for machine in machines.all]
     for number, (machine, folder) in enumerate(zip(machines.all, folders, strict=True)):
         log = folder.with_suffix(".log")
-        write_files(folder, line, machine.variables | journal.variables(number, key), log)
+        write_files(folder, [line[0]], machine.variables | journal.variables(number, key), log)
+        write_program(folder, line["program"], f"echo rows; exec {shlex.join(JOB)}")
         start_daemon(stack, folder, start, log)
 
     def codes() -> list[str]:
@@ -108,5 +112,6 @@ def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal)
     journal.order(journal.runs()[0].caller, SUCCESS)
     until("the callers to exit", lambda: journal.runs() and len(codes()) == len(folders))
     assert codes() == ["0"] * len(folders), codes()
+    assert gzip.decompress((journal.folder / line["archive"]).read_bytes()) == b"rows\n"
     check_completeness(journal.runs(), [key], at_most_once=False)
     check_reports(journal.runs(), cluster.job(line["name"]))

@@ -116,6 +116,8 @@ def test_clocks_that_change_by_half_an_hour() -> None:
         ("0 3 1 JAN,July *", "0 3 1 1,7 *"),
         (" 00\t03  *\t* *\r\n", "0 3 * * *"),
         ('"0 3 * * *"', "0 3 * * *"),
+        ("0 0 3 * * *", "0 3 * * *"),
+        ("0 30 9 ? * MON-FRI", "30 9 * * 1-5"),
         ("@hourly", "0 * * * *"),
         ("@Daily", "0 0 * * *"),
         ("@midnight", "0 0 * * *"),
@@ -132,7 +134,9 @@ def test_usual_spellings_work(typed: str, plain: str) -> None:
 @pytest.mark.parametrize(
     ("cron", "zone", "cause"),
     [
-        ("0 0 3 * * *", "UTC", "5 fields"),
+        ("30 0 3 * * *", "UTC", "seconds"),
+        ("0 0 9 1-7 * MON", "UTC", "both day fields"),
+        ("0 0 9 * * */2", "UTC", "Name the days"),
         ("0 3 * *", "UTC", "5 fields"),
         ("@reboot", "UTC", "@daily"),
         ("0 24 * * *", "UTC", "0-23"),

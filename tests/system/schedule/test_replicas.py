@@ -4,62 +4,28 @@ import contextlib
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from rig import ROOT, TENURE_BIN, WAIT_SECONDS_MAX, Member, Process, new_folder, run, until
+from rig import ROOT, WAIT_SECONDS_MAX, Member, new_folder, run, until
 from rig.builds import BUILDS
 
 from .cluster import Cluster
+from .fleet import CRON, NAME, Fleet
 from .judge import Run, check_completeness
-from .schedule import FAILURE, JOB, SUCCESS, Journal
+from .nightly import wait_for_clock
+from .programs import PACED, PROGRAMS
+from .schedule import FAILURE, SUCCESS
 
-NAME = "minutely"
-CRON = "* * * * *"
 MAX_SECONDS = 5
-ARGUMENTS = [NAME, CRON, "UTC", str(MAX_SECONDS)]
-FLAGS = ["--repeat", f"--cron={CRON}", "--zone=UTC", "--ttl=5s", f"--max-time={MAX_SECONDS}s"]
-PROGRAMS = {
-    "command": [TENURE_BIN, "run", *FLAGS, NAME, "--"],
-    "rust": [f"{Path(TENURE_BIN).parent}/examples/scheduled", *ARGUMENTS],
-    "python": [sys.executable, str(Path(__file__).with_name("scheduled.py")), *ARGUMENTS],
-    "go": [f"{ROOT}/target/go/bin/scheduled", *ARGUMENTS],
-    "node": ["node", f"{ROOT}/clients/node/build/replica.js", *ARGUMENTS],
-}
-#: In the journal, a run's number is its pid, and its own clock says which occurrence is due.
-WORK = ["sh", "-c", 'exec env JOB_CALLER=$$ JOB_DUE=$(date -u +%FT%R) TENURE_TOKEN= "$@"', "sh"]
+UNPACED = [name for name in PROGRAMS if name not in PACED]
 
 pytestmark = [*BUILDS["go"], *BUILDS["node"]]
 
 
-class Fleet:
-    """One replica of each program. Every read of the journal checks it for overlaps and repeats."""
-
-    def __init__(self, stack: contextlib.ExitStack, cluster: Cluster) -> None:
-        self.journal = Journal(stack)
-        folder = self.journal.folder
-        self.replicas = {name: Process(stack, folder / f"{name}.log") for name in PROGRAMS}
-        self._variables = {"TENURE_ENDPOINTS": cluster.endpoints, "JOB_FOLDER": str(folder)}
-        #: How many runs `next_run` has returned.
-        self._seen = 0
-
-    def start(self, *names: str) -> None:
-        for name in names:
-            variables = self._variables | {"TENURE_HOLDER": name}
-            self.replicas[name].spawn([*PROGRAMS[name], *WORK, *JOB], variables)
-
-    def stop(self, name: str) -> None:
-        assert self.replicas[name].is_running, f"{name} has exited"
-        assert self.replicas[name].stop() == (128 + signal.SIGTERM if name == "python" else 0), name
-
-    def next_run(self) -> Run:
-        found = until("the next run", lambda: self.journal.runs()[self._seen :])[0]
-        self._seen += 1
-        return found
-
+class FaultyFleet(Fleet):
     def crash(self, job: Run) -> None:
         self.replicas[job.holder].kill()
         with contextlib.suppress(ProcessLookupError):  # The command's guardian may be faster.
@@ -75,59 +41,57 @@ class Fleet:
     def fail(self, job: Run) -> None:
         self.journal.order(job.caller, FAILURE)
 
-    def strike_each(self, fault: Callable[[Run], None]) -> None:
-        """Each replica in turn takes over the next occurrence, and suffers the fault."""
+    def strike_each(self, fault: Callable[[Run], None], names: list[str]) -> None:
+        """These replicas start. Each in turn takes over the occurrence, and suffers the fault."""
+        self.start(*names)
         holders = []
-        for _ in PROGRAMS:
+        for _ in names:
             job = self.next_run()
             holders.append(job.holder)
             fault(job)
-        assert sorted(holders) == sorted(PROGRAMS)
+        assert sorted(holders) == sorted(names)
 
     def catch_up(self, name: str) -> None:
-        """A new process of this program runs the open occurrence, and succeeds."""
-        self.replicas[name].stop()
+        """A new process of this program runs the open occurrence, succeeds, and stops."""
         self.start(name)
         job = self.next_run()
         assert job.holder == name
         self.journal.order(job.caller, SUCCESS)
-
-
-def wait_for_clock(seconds: float) -> None:
-    until("the wall clock", lambda: time.time() >= seconds)
+        self._cluster.wait_for_end(NAME, job)
+        self.stop(name)
 
 
 @pytest.mark.exclusive
 @pytest.mark.namespaces
 def test_each_occurrence_succeeds_once(stack: contextlib.ExitStack) -> None:
     cluster = Cluster(stack)
-    fleet = Fleet(stack, cluster)
+    fleet = FaultyFleet(stack, cluster, PROGRAMS)
     until("enough time to start", lambda: time.time() % 60 < 50)
     minutes = [(time.time() // 60 + n) * 60 for n in range(1, 6)]
-    fleet.start(*PROGRAMS)
 
     for fault, successor in [(fleet.crash, "rust"), (fleet.deploy, "go")]:
-        fleet.strike_each(fault)
+        fleet.strike_each(fault, list(PROGRAMS))
         fleet.catch_up(successor)
-        fleet.start(*PROGRAMS.keys() - {successor})
 
-    fleet.strike_each(fleet.hang)
-    fleet.catch_up("node")
+    fleet.max_seconds = MAX_SECONDS
+    for fault, successor in [(fleet.hang, "node"), (fleet.fail, "python")]:
+        # The paced replicas go first, because the others would use up their attempts.
+        for names in [*([name] for name in PACED), UNPACED]:
+            fleet.strike_each(fault, names)
+            cluster.wait_for_end(NAME, fleet.journal.runs()[-1])
+            fleet.stop(*names)
+        fleet.catch_up(successor)
 
-    wait_for_clock(minutes[3] - 3)
+    # All replicas outlast an outage at the scheduled time. After a success, the waiters skip it.
+    fleet.max_seconds = 60
+    fleet.start(*PROGRAMS)
+    wait_for_clock(minutes[4] - 3)
     cluster.kill()
-    wait_for_clock(minutes[3] + 12)
+    wait_for_clock(minutes[4] + 12)
     cluster.start()
-    fleet.strike_each(fleet.fail)
-    fleet.catch_up("python")
-
-    # Without a fault, the waiters skip the occurrence.
-    job = fleet.next_run()
-    until("four waiters", lambda: cluster.waiters(NAME) == len(PROGRAMS) - 1)
-    fleet.journal.order(job.caller, SUCCESS)
-    wait_for_clock(minutes[4] + 10)
-    for name in PROGRAMS:
-        fleet.stop(name)
+    fleet.journal.order(fleet.next_contested_run().caller, SUCCESS)
+    wait_for_clock(time.time() + 10)
+    fleet.stop(*PROGRAMS)
 
     keys = [time.strftime("%Y-%m-%dT%H:%M", time.gmtime(minute)) for minute in minutes]
     check_completeness(fleet.journal.runs(), keys, at_most_once=False)
@@ -146,7 +110,7 @@ def test_version_9_refuses_a_schedule(stack: contextlib.ExitStack, program: str)
     member = Member(stack, folder, ["--config=tenure.toml"], token=token)
     member.restart()
     done = subprocess.run(
-        [*PROGRAMS[program], "echo", "ran"],
+        [*PROGRAMS[program], NAME, CRON, "UTC", str(MAX_SECONDS), "echo", "ran"],
         env=os.environ | {"TENURE_ENDPOINTS": member.address, "TENURE_TOKEN": token},
         capture_output=True,
         text=True,

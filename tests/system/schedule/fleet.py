@@ -1,0 +1,55 @@
+"""Schedulers of several programs that share one job, which is due each minute of the real clock."""
+
+import contextlib
+import signal
+
+from rig import Process, until
+
+from .cluster import Cluster
+from .judge import Run
+from .programs import Programs
+from .schedule import JOB, Journal
+
+NAME = "minutely"
+CRON = "* * * * *"
+#: In the journal, a run's number is its pid, and its own clock says which occurrence is due.
+WORK = ["sh", "-c", 'exec env JOB_CALLER=$$ JOB_DUE=$(date -u +%FT%R) TENURE_TOKEN= "$@"', "sh"]
+
+
+class Fleet:
+    """One replica of each program. Every read of the journal checks it for overlaps and repeats."""
+
+    def __init__(self, stack: contextlib.ExitStack, cluster: Cluster, programs: Programs) -> None:
+        self.journal = Journal(stack)
+        folder = self.journal.folder
+        self.replicas = {name: Process(stack, folder / f"{name}.log") for name in programs}
+        #: The time limit of the replicas that start from now on.
+        self.max_seconds = 60
+        self._cluster = cluster
+        self._programs = programs
+        self._variables = {"TENURE_ENDPOINTS": cluster.endpoints, "JOB_FOLDER": str(folder)}
+        #: How many runs `next_run` has returned.
+        self._seen = 0
+
+    def start(self, *names: str) -> None:
+        arguments = [NAME, CRON, "UTC", str(self.max_seconds), *WORK, *JOB]
+        for name in names:
+            variables = self._variables | {"TENURE_HOLDER": name}
+            self.replicas[name].spawn([*self._programs[name], *arguments], variables)
+
+    def stop(self, *names: str) -> None:
+        for name in names:
+            assert self.replicas[name].is_running, f"{name} has exited"
+            code = 128 + signal.SIGTERM if name.endswith("python") else 0
+            assert self.replicas[name].stop() == code, name
+
+    def next_run(self) -> Run:
+        found = until("the next run", lambda: self.journal.runs()[self._seen :])[0]
+        self._seen += 1
+        return found
+
+    def next_contested_run(self) -> Run:
+        """The next run, once all other replicas wait for it."""
+        job = self.next_run()
+        until("the waiters", lambda: self._cluster.waiters(NAME) == len(self.replicas) - 1)
+        return job

@@ -1,0 +1,70 @@
+"""A daily job whose time has just passed, so that a test waits for no scheduled time."""
+
+import contextlib
+import secrets
+import time
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
+
+from rig import Process, Tenure, new_folder, until
+from rig.overlap import reporting
+
+from .judge import Json
+
+NAME = "nightly"
+#: The first step of each run.
+RECORD_START = "date +%s.%N >>starts"
+#: A member offers a scheduler an open occurrence again after 10 s.
+OFFER_AGAIN_SECONDS = 12
+
+
+class Nightly:
+    """The job has a namespace of its own, and its runners share a folder."""
+
+    def __init__(self, stack: contextlib.ExitStack, cluster: Tenure, hours_ago: int = 0) -> None:
+        due = datetime.now(UTC) - timedelta(hours=hours_ago)
+        self.cron = f"{due.minute} {due.hour} * * *"
+        self.namespace = f"test-{secrets.token_hex(4)}"
+        self.folder = new_folder(stack)
+        self.variables = {"TENURE_ENDPOINTS": cluster.endpoints, "TENURE_NAMESPACE": self.namespace}
+        self._runners: list[Process] = []
+        self._member = cluster.members[0]
+        self._stack = stack
+        stack.enter_context(
+            reporting(lambda: [it.log.read_text()[-2_000:] for it in self._runners])
+        )
+        yesterday_ms = int((due - timedelta(days=1)).timestamp() * 1_000)
+        job = {"namespace": self.namespace, "name": NAME, "cron": self.cron, "zone": "UTC"}
+        job_since = job | {"now_ms": yesterday_ms}
+        until(
+            "the registration",
+            lambda: self._member.http("POST", "/v1/jobs/register", job_since)[0] == 204,
+        )
+
+    def start(self, command: Sequence[str]) -> Process:
+        runner = Process(self._stack, self.folder / f"runner-{len(self._runners)}.log")
+        self._runners.append(runner)
+        runner.spawn(command, self.variables)
+        return runner
+
+    def lines(self, file: str) -> list[str]:
+        path = self.folder / file
+        return path.read_text().splitlines() if path.exists() else []
+
+    def starts(self) -> list[float]:
+        return [float(line) for line in self.lines("starts")]
+
+    def record(self) -> Json:
+        jobs: list[Json] = self._member.ask(f"/v1/jobs/records?namespace={self.namespace}")["jobs"]
+        return jobs[0]
+
+    def states(self) -> list[str]:
+        return [attempt["state"] for attempt in reversed(self.record()["attempts"])]
+
+    def outlast_next_offer(self) -> None:
+        """Gives the schedulers time for one run too many."""
+        wait_for_clock(time.time() + OFFER_AGAIN_SECONDS)
+
+
+def wait_for_clock(seconds: float) -> None:
+    until("the wall clock", lambda: time.time() >= seconds)

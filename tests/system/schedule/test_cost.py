@@ -1,0 +1,209 @@
+"""Measures what schedulers cost three members with TLS.
+
+With `--measure`, this takes six minutes, and needs an optimized binary and a quiet machine.
+Without it, a small run only shows that the measurement works. The schedulers are simulated: each
+has a job and a session of its own, and polls and pings as the clients do.
+"""
+
+import asyncio
+import asyncio.sslproto
+import contextlib
+import json
+import resource
+import statistics
+import time
+from collections import Counter, defaultdict
+from typing import Any, NamedTuple
+
+import psutil
+import pytest
+from rig import WAIT_SECONDS_MAX, Member, eventually
+from rig.managed import Managed
+from websockets.asyncio.client import ClientConnection, connect
+from websockets.frames import Frame, Opcode
+
+from ..soak.calls import Session, Unavailable
+from .judge import Json
+
+pytestmark = pytest.mark.slow
+
+PING_SECONDS = 20
+#: A session may have 64 reads in flight.
+READS_A_SESSION = 50
+#: For how long after the start of a burst the extends are timed.
+BURST_SECONDS = 3
+
+
+class Size(NamedTuple):
+    schedulers: int
+    #: For how long the sleeping schedulers are measured.
+    seconds: int
+    bursts: int
+
+
+FULL = Size(schedulers=10_000, seconds=160, bursts=9)
+SMALL = Size(schedulers=100, seconds=16, bursts=1)
+
+
+@pytest.fixture
+def size(pytestconfig: pytest.Config, monkeypatch: pytest.MonkeyPatch) -> Size:
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    # By default, asyncio has a buffer of 256 KiB for each TLS connection.
+    monkeypatch.setattr(asyncio.sslproto.SSLProtocol, "max_size", 16_384)
+    return FULL if pytestconfig.getoption("measure") else SMALL
+
+
+def dial(member: Member, ping_seconds: float | None = None) -> connect:
+    return connect(
+        f"wss://{member.address}/v1/session",
+        ssl=member.tls,
+        additional_headers={"authorization": f"Bearer {member.token}"},
+        open_timeout=WAIT_SECONDS_MAX,
+        ping_interval=ping_seconds,
+        ping_timeout=None,
+        proxy=None,
+    )
+
+
+async def ask(session: Session, name: str, fields: Json) -> Any:
+    """Repeats a call that a busy member refuses, as the clients do."""
+    async with asyncio.timeout(WAIT_SECONDS_MAX):
+        while True:
+            with contextlib.suppress(Unavailable):
+                return await session.call(name, fields)
+            await asyncio.sleep(0.1)
+
+
+def now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+def weekday_job(number: int, zone: str = "UTC") -> Json:
+    """A job with one of 1,200 schedules. In UTC, none is due within an hour."""
+    hour = (time.gmtime().tm_hour + 2 + number // 60 % 20) % 24
+    cron = f"{number % 60} {hour} * * mon-fri"
+    return {"name": f"job-{number}", "cron": cron, "zone": zone, "now_ms": now_ms()}
+
+
+def first_plan(job: Json) -> Json:
+    return job | {"started_ms": job["now_ms"], "repeat": True, "attempts": 4}
+
+
+class Sleepers:
+    def __init__(self, cluster: Managed) -> None:
+        self._members = cluster.members
+        self._starting = asyncio.Semaphore(32)
+        self._started = 0
+        self._polls = 0
+
+    async def measure(self, size: Size) -> float:
+        """The share of one core that the schedulers add to all members together."""
+        idle = await self._cores(size.seconds / 8)
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(self._schedule(it)) for it in range(size.schedulers)]
+            await eventually(lambda: self._started == size.schedulers, seconds=300)
+            # The members' pacing of the polls needs time to settle.
+            await asyncio.sleep(size.seconds / 8)
+            self._polls = 0
+            busy = await self._cores(size.seconds)
+            for task in tasks:
+                task.cancel()
+        assert self._polls
+        print(
+            f"\n{size.schedulers} schedulers poll {self._polls / size.seconds:.0f} times a second"
+        )
+        print(f"the members use {busy:.1%} of a core with them, and {idle:.1%} without them")
+        return busy - idle
+
+    async def _cores(self, seconds: float) -> float:
+        def used() -> float:
+            return sum(sum(psutil.Process(it.pid).cpu_times()[:2]) for it in self._members)
+
+        before = used()
+        await asyncio.sleep(seconds)
+        return (used() - before) / seconds
+
+    async def _schedule(self, number: int) -> None:
+        with contextlib.ExitStack() as stack:
+            async with self._starting:
+                session = Session(await dial(self._members[number % 3], PING_SECONDS))
+                stack.callback(session.abort)
+                job = weekday_job(number)
+                plan = await ask(session, "plan", first_plan(job))
+                await ask(session, "register_job", job)
+            self._started += 1
+            while not plan.get("due"):
+                await asyncio.sleep(plan["wait_ms"] / 1_000)
+                progress = {"now_ms": now_ms(), "after_ms": plan["after_ms"]}
+                plan = await ask(session, "plan", first_plan(job) | progress)
+                self._polls += 1
+        raise AssertionError(f"{job} does not sleep: {plan}")
+
+
+def frame(number: int, call: Json) -> bytes:
+    text = json.dumps({"id": number, "call": call})
+    return Frame(Opcode.TEXT, text.encode()).serialize(mask=True)
+
+
+async def burst(
+    holder: Session, sockets: list[ClientConnection], calls: list[Json], replies: Counter[str]
+) -> float:
+    """Sends the calls at once, and counts their replies. Returns the longest extend, in ms."""
+    grant = await ask(
+        holder, "claim", {"name": f"held-{now_ms()}", "holder": "a", "ttl_ms": 600_000}
+    )
+    frames = [frame(number, call) for number, call in enumerate(calls, 1)]
+    for number, socket in enumerate(sockets):
+        # Parsing the replies would delay the extends in this process.
+        socket.transport.pause_reading()
+        socket.transport.write(b"".join(frames[number :: len(sockets)]))
+    longest = 0.0
+    end = time.monotonic() + BURST_SECONDS
+    while (start := time.monotonic()) < end:
+        await ask(holder, "extend", {"name": grant["name"], "token": grant["token"]})
+        longest = max(longest, time.monotonic() - start)
+        await asyncio.sleep(0.002)
+    async with asyncio.timeout(WAIT_SECONDS_MAX):
+        for socket in sockets:
+            socket.transport.resume_reading()
+            for _ in range(READS_A_SESSION):
+                reply = json.loads(await socket.recv())["reply"]
+                replies[reply["error"]["code"] if "error" in reply else "answered"] += 1
+    return longest * 1_000
+
+
+async def measure_bursts(leader: Member, size: Size) -> dict[str, float]:
+    """For each kind of read, the median of the bursts' longest extends. The kinds take turns."""
+    delays: dict[str, list[float]] = defaultdict(list)
+    replies: dict[str, Counter[str]] = defaultdict(Counter)
+    async with contextlib.AsyncExitStack() as stack:
+        holder = Session(await stack.enter_async_context(dial(leader)))
+        count = size.schedulers // READS_A_SESSION
+        sockets = [await stack.enter_async_context(dial(leader)) for _ in range(count)]
+        for turn in range(size.bursts):
+            # With another zone, the member has none of the schedules in its cache.
+            jobs = [weekday_job(it, f"Etc/GMT+{turn + 1}") for it in range(size.schedulers)]
+            gets = [{"get": {"name": job["name"]}} for job in jobs]
+            plans = [{"plan": first_plan(job)} for job in jobs]
+            for kind, calls in {"get": gets, "first plan": plans, "later plan": plans}.items():
+                delays[kind].append(await burst(holder, sockets, calls, replies[kind]))
+    print(f"\nthe longest extend during {size.schedulers} reads at the leader")
+    for kind, times in delays.items():
+        spread = f"{min(times):.0f} to {max(times):.0f}"
+        print(f"{kind}: median {statistics.median(times):.0f} ms ({spread}); {dict(replies[kind])}")
+        assert replies[kind].keys() - {"overloaded"} == {"answered"}
+    return {kind: statistics.median(times) for kind, times in delays.items()}
+
+
+def test_sleeping_schedulers_are_cheap(stack: contextlib.ExitStack, size: Size) -> None:
+    cores = asyncio.run(Sleepers(Managed(stack)).measure(size))
+    if size is FULL:
+        assert cores <= 0.05
+
+
+def test_plans_delay_extends_as_plain_reads_do(stack: contextlib.ExitStack, size: Size) -> None:
+    medians = asyncio.run(measure_bursts(Managed(stack).leader(), size))
+    if size is FULL:
+        # The margin is for noise.
+        assert max(medians.values()) <= 1.5 * medians["get"]
