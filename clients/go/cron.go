@@ -152,8 +152,8 @@ func (s *scheduler) run(ctx context.Context, step scheduleStep, endTurn func()) 
 		return err
 	}
 	// A job can also return the ErrClosed of another client.
-	isClose := s.client.working.Err() != nil && errors.Is(err, ErrClosed)
-	isShutdown := isClose || ctx.Err() != nil && errors.Is(err, ctx.Err())
+	isClose := s.client.working.Err() != nil && jobErrorIs(err, ErrClosed)
+	isShutdown := isClose || ctx.Err() != nil && jobErrorIs(err, ctx.Err())
 	if err != nil && err != errSkipped && !isShutdown {
 		s.client.log.Warn("tenure: a scheduled run has failed", "job", s.name, "occurrence", result.Key, "error", err)
 	}

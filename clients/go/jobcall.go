@@ -72,7 +72,7 @@ func (j *jobCall) execute(job Work, leases ...*Lease) (err error) {
 		if context.Cause(working) == timedOut {
 			j.outcome = outcomeTimedOut
 			j.reason = timeLimitReason(maxTime)
-			if !errors.Is(err, timedOut) {
+			if !jobErrorIs(err, timedOut) {
 				err = errors.Join(timedOut, err)
 			}
 		} else if cause != nil {
@@ -81,11 +81,18 @@ func (j *jobCall) execute(job Work, leases ...*Lease) (err error) {
 		} else {
 			return
 		}
-		if err == nil || errors.Is(cause, ErrLost) && !errors.Is(err, cause) {
+		if err == nil || errors.Is(cause, ErrLost) && !jobErrorIs(err, cause) {
 			err = errors.Join(err, cause)
 		}
 	}()
 	return j.invoke(working, job, leases[0])
+}
+
+// jobErrorIs is errors.Is for the error of a job. That error can be or wrap a nil pointer, whose
+// methods panic. The result is then false.
+func jobErrorIs(err, target error) bool {
+	defer func() { _ = recover() }()
+	return errors.Is(err, target)
 }
 
 // invoke calls the job, and records the job's own result.

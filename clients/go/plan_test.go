@@ -76,6 +76,21 @@ func TestOddMessagesAreReported(t *testing.T) {
 	equal(t, f.fire(), "failed *errors.errorString: \uFFFD"+strings.Repeat("é", 98))
 }
 
+func TestNilPointerErrorDoesNotCrashACancelledRun(t *testing.T) {
+	f := setUpFiring(t, "")
+	calling, cancel := context.WithCancel(ctx)
+	defer cancel()
+	work := func(working context.Context, lease *tenure.Lease) error {
+		<-working.Done()
+		f.lose(lease)
+		cancel()
+		return fmt.Errorf("wrapped: %w", (*net.OpError)(nil)) // Its Unwrap panics.
+	}
+	result := async(func() error { return f.schedule(calling, work, tenure.WithMaxTime(time.Millisecond)) })
+	equal(t, f.fire(), "timed_out time limit of 1ms")
+	check(receive(t, result))
+}
+
 func panickingWork(context.Context, *tenure.Lease) error { panic("secret") }
 
 func TestPanicIsReportedAndKeepsItsTrace(t *testing.T) {
