@@ -1,7 +1,8 @@
-"""Keeps a scheduled job's own `sys.exit` or CancelledError from ending its schedule.
+"""Keeps a scheduled job's own `sys.exit` or CancelledError from ending its schedule silently.
 
 A script that becomes a job often ends with `sys.exit(main())`, and so do argparse and click. As
-under cron, code 0 is a success, and any other is a failure. The exit of a shutdown passes through.
+under cron, code 0 is a success, and any other is a failure. In the main thread, that failure also
+ends the program. The exit of a shutdown passes through.
 """
 
 import asyncio
@@ -10,6 +11,7 @@ import logging
 import sys
 import threading
 from collections.abc import Callable
+from typing import TypeGuard
 
 from . import signals
 from .guard import Guard
@@ -22,6 +24,12 @@ class JobFailure(Exception):
     """Replaces its cause, which is not an `Exception` and would count as an interruption."""
 
 
+def ends_program(error: BaseException | None) -> TypeGuard[SystemExit]:
+    """Whether a job's own exit must be raised again, after its run was reported as failed."""
+    is_failure = isinstance(error, SystemExit) and error.code not in (None, 0)
+    return is_failure and threading.current_thread() is threading.main_thread()
+
+
 class ExitFilter:
     """Surrounds one run, inside its guard's block. `is_stopping` says whether the schedule's
     caller has been told to end."""
@@ -30,13 +38,13 @@ class ExitFilter:
         self._guard = guard
         self._is_stopping = is_stopping
         self._outer_error = sys.exception()
-        #: The exit that ends only this run.
+        #: The exit that the job has raised without a shutdown.
         self._own_exit: SystemExit | None = None
 
     def hidden_exit(self, error: BaseException) -> BaseException | None:
-        """The exit of a shutdown, if this error of the job's cleanup has replaced one."""
+        """The exit that must end the schedule, if this error has replaced one."""
         found = signals.exit_in(error, self._outer_error)
-        return None if found is self._own_exit else found
+        return None if found is self._own_exit and not ends_program(found) else found
 
     def __enter__(self) -> None:
         self._watch = SigtermWatch()

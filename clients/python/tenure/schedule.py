@@ -13,9 +13,10 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from . import timers
 from .arguments import Duration, limit_seconds, margin_seconds, retry_fields, seconds
 from .cancel import CancelScope
-from .exits import ExitFilter, JobFailure
+from .exits import ExitFilter, JobFailure, ends_program
 from .guard import Guard
 from .job_guard import JobGuard
 from .jobs import Jobs
@@ -122,9 +123,20 @@ class Schedule:
             if self._running is None:
                 task.cancel()
             else:
-                self._running._shut_down()
+                self._shut_down(self._running, task)
             await task  # A second cancellation reaches the work at once.
             raise
+
+    def _shut_down(self, guard: JobGuard, task: asyncio.Task[bool]) -> None:
+        # The guard stops only work that holds its leases. The run may be past that point: after
+        # `guard.done`, or while it waits through an outage to record its success.
+        def cancel_if_released() -> None:
+            if guard._grant.is_given_up and not task.cancelling():
+                task.cancel()
+
+        cancel_timer = timers.call_later(self._finish_within, cancel_if_released)
+        task.add_done_callback(lambda _: cancel_timer())
+        guard._shut_down()
 
     async def _run_next(self, work: Work, caller: CancelScope) -> bool:
         if (guard := await self.next_guard()) is None:
@@ -136,6 +148,8 @@ class Schedule:
         except (Exception, asyncio.CancelledError) as error:
             if isinstance(error, Exception) or not caller.is_ending():
                 self.log_failure(guard, error)
+            if isinstance(error, JobFailure) and ends_program(error.__cause__):
+                raise error.__cause__ from None
         finally:
             self._running = None
         return True

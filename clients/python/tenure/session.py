@@ -240,7 +240,8 @@ class Session(Jobs):
         `attempts` limits the runs of an occurrence that fail or time out, in all processes together.
         The pause between them starts at `retry_after` (default: 10 s), and doubles. The cluster
         keeps the type of a run's error, and with `report_messages` the start of its message.
-        The work's own `sys.exit` ends only that run, and a code other than 0 is a failure.
+        The work's own `sys.exit(0)` ends only that run. Another code fails the run, and also ends
+        the program if this call is in the main thread.
 
         The session's close cancels the work, and makes the call return. SIGTERM and the
         cancellation of this task also end the work first, but their exception passes through.

@@ -113,6 +113,17 @@ class Attempts(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(await firing, ("terminated", "shutdown"))
         await until(call.cancelled)
 
+    async def test_finish_within_also_limits_a_run_without_its_leases(self) -> None:
+        async def work(guard: tenure.Guard) -> None:
+            await guard.done()
+            await self.wait(guard)
+
+        call = self.start(work, finish_within=0.1)
+        firing = await self.fire_and_await_start()
+        call.cancel()
+        self.assertEqual(await firing, ("succeeded", None))
+        await until(call.cancelled)
+
     async def test_fire_waits_for_the_report_of_a_revoked_run(self) -> None:
         self.enterContext(mock.patch("tenure.testing.firing.REPORT_SECONDS", 30))
         self.start(self.wait)

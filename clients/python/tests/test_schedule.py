@@ -14,7 +14,7 @@ import tenure
 from tenure.turns import TURNS
 
 PROGRAM = """
-import asyncio, os, signal, sys, time, tenure
+import asyncio, logging, os, signal, sys, time, tenure
 mode, cron = sys.argv[1:]
 
 def work(guard):
@@ -31,9 +31,14 @@ async def async_work(guard):
     finally:
         print(guard.is_held())
 
+async def leave(guard):
+    print(guard.is_held())
+    logging.disable()  # test_schedule_exits.py checks the log of this failure.
+    sys.exit(7)
+
 async def main():
     async with tenure.open() as session:
-        await session.schedule("job", async_work, cron=cron, zone="UTC")
+        await session.schedule("job", leave if mode == "exit" else async_work, cron=cron, zone="UTC")
 
 if mode == "sync":
     tenure.sync.connect().schedule("job", work, cron=cron, zone="UTC")
@@ -194,12 +199,12 @@ class Schedules(FreshServerTest):
         await until(call.cancelled)
         self.assertEqual(self.states(), ["terminated"])
 
-    async def test_sigterm_ends_the_program(self) -> None:
+    async def test_sigterm_and_exit_end_the_program(self) -> None:
         await self.seed()
-        for mode in ("sync", "asyncio"):
+        for mode, code in (("sync", 143), ("asyncio", 143), ("exit", 7)):
             ran = run_program("-c", PROGRAM, mode, self.cron, TENURE_ENDPOINTS=self.server.address)
-            self.assertEqual(ran, (143, "True\n"), mode)
-        self.assertEqual(self.states(), ["terminated"] * 2)
+            self.assertEqual(ran, (code, "True\n"), mode)
+        self.assertCountEqual(self.states(), ["terminated", "terminated", "failed"])
 
     async def test_blocking_schedule_outlasts_a_hung_run(self) -> None:
         times = []

@@ -43,10 +43,17 @@ def run(server: testing.Server, stack: contextlib.ExitStack, request: pytest.Fix
     return call
 
 
-@each_api
-def test_exit_ends_only_the_run(run: Run, api: str) -> None:
+@pytest.mark.parametrize("api", ["asyncio", "main"])
+def test_only_a_failing_exit_ends_the_program(
+    run: Run, api: str, capfd: pytest.CaptureFixture[str]
+) -> None:
+    assert run(api, "sys.exit(0)", "sys.exit(7)") == [SUCCEEDED, ("failed", "sys.exit(7)"), 7]
+    assert "failed for" in capfd.readouterr().err
+
+
+def test_exit_in_another_thread_ends_only_the_run(run: Run) -> None:
     replaced = "try: sys.exit(2)\nexcept SystemExit: raise KeyError"
-    ends = run(api, "sys.exit(0)", "sys.exit(3)", replaced, "terminate(); stay(guard, 300)")
+    ends = run("thread", "sys.exit(0)", "sys.exit(3)", replaced, "terminate(); stay(guard, 300)")
     assert ends == [SUCCEEDED, ("failed", "sys.exit(3)"), ("failed", "KeyError"), TERMINATED, 143]
 
 
