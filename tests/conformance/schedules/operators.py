@@ -31,7 +31,7 @@ async def pause_stops_a_queued_waiter_but_not_the_run(fleet: Fleet) -> None:
     await fleet.complete(await fleet.run(2))
 
 
-@scenario()
+@scenario(is_slow=True)
 async def paused_job_starts_when_it_is_resumed(fleet: Fleet) -> None:
     [replica] = fleet.replicas
     daily = await fleet.register()
@@ -53,7 +53,7 @@ async def expect_no_repeat_after_a_revoke(fleet: Fleet, now: bool) -> None:
     await fleet.expect_idle(runs=1, plans=24)
 
 
-@scenario()
+@scenario(is_slow=True)
 async def revoked_run_is_not_repeated(fleet: Fleet) -> None:
     await expect_no_repeat_after_a_revoke(fleet, now=False)
 
