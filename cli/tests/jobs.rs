@@ -145,8 +145,9 @@ fn register(node: &Server) -> String {
 #[test]
 fn paused_job_says_so_and_cannot_be_run() {
     let node = Server::start();
-    assert!(support::said(&mut node.command(&["jobs", "job", "--pause"])).1.contains("not_found"));
+    assert!(node.fails(&["jobs", "job", "--pause"], 1).contains("no_job"));
     register(&node);
+    assert!(node.fails(&["jobs", "job", "--run", "last night"], 2).contains("\"last night\""));
     let is_paused = || node.on_terminal("jobs").concat().contains("is paused: by");
     assert_eq!(node.done(&["jobs", "job", "--pause"]), "job\tpaused\n");
     assert!(is_paused());

@@ -70,7 +70,7 @@ pub(crate) struct Jobs {
     #[arg(long, group = "control")]
     pause: bool,
     /// End a pause.
-    #[arg(long, group = "control")]
+    #[arg(long, group = "control", alias = "unpause")]
     resume: bool,
     /// Include the columns of the schedule in piped output.
     #[arg(long)]

@@ -35,6 +35,9 @@ pub(crate) struct Schedule {
 pub(crate) fn schedule(args: &Schedule) -> Result<Exit, Failure> {
     let schedule = server::Schedule::parse(&args.expression, &args.zone)?;
     schedule.longest_gap_ms()?;
+    if args.expression.replace(", ", ",").split_whitespace().count() == 6 {
+        say(format!("the first of six fields is the second, so this means '{}'", schedule.cron()));
+    }
     if let Some(warning) = schedule.warning() {
         say(format!("warning: {warning}"));
     }

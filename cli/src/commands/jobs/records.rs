@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use api::calls::{Call, JobRecordPage, JobRecordView, Reply};
 use api::rules::JOB_RECORDS_SINCE;
-use api::wire::{Hello, JobPage, ListJobs};
-use tenure_client::Session;
+use api::wire::{Code, Hello, JobPage, ListJobs};
+use tenure_client::{Error, Session};
 
 use crate::connect::unexpected_reply;
 use crate::exit::{Exit, Failure};
@@ -36,7 +36,12 @@ impl<'a> Records<'a> {
             return Err(Failure::new(Exit::Refused, "version", message));
         }
         let reply = self.session.execute(call, self.patience).await;
-        reply.map_err(|error| Failure::of_call(error, ". Check with `tenure jobs NAME`"))
+        reply.map_err(|error| match error {
+            Error::Refused(it) if it.code == Code::NotFound => {
+                Failure::new(Exit::Refused, "no_job", it.message)
+            }
+            error => Failure::of_call(error, ". Check with `tenure jobs NAME`"),
+        })
     }
 
     /// Reads all pages, and joins them.

@@ -97,9 +97,10 @@ pub(super) fn notes(record: &JobRecordView) -> Vec<String> {
     }
     match record.attention.as_deref() {
         Some("over_time") => notes.push("has passed its time limit".to_owned()),
-        Some("out_of_attempts") => {
-            notes.push("is out of attempts; --run KEY repeats the occurrence".to_owned())
-        }
+        Some("out_of_attempts") => notes.push(
+            "is out of attempts; repeat it with --run KEY, or if cron starts it, with --once-for KEY"
+                .to_owned(),
+        ),
         _ => {}
     }
     notes.iter().map(|note| format!("job {} {note}", quoted(&record.job.name))).collect()

@@ -68,6 +68,8 @@ pub(crate) async fn end_job(
         _ if report.is_success() => JobEnd::SUCCEEDED,
         _ if has_timed_out => JobEnd::TIMED_OUT,
         Outcome::Failed if !report.interrupted => JobEnd::FAILED,
+        // The cluster would offer a terminated run again, whatever `--attempts` says.
+        _ if args.cron.is_some() && matches!(why, Some(StopReason::Unhealthy(_))) => JobEnd::FAILED,
         _ => JobEnd::TERMINATED,
     };
     // A job that an outage or a revoke has stopped did not fail, so another machine must run it.

@@ -116,7 +116,7 @@ impl Runner<'_> {
                 let Some(limit) = self.args.attempts.filter(|_| self.may_retry(&report)) else {
                     break report;
                 };
-                failures += 1;
+                failures += u32::from(report.error.as_ref().is_none_or(|error| error.code != "lost"));
                 // The cluster cannot count attempts whose reports it has refused.
                 if failures >= limit {
                     let name = quoted_list(&self.args.names);
@@ -130,8 +130,10 @@ impl Runner<'_> {
             };
             match declined.verdict.as_str() {
                 "wait" => self.pause(&declined),
-                "paused" | "too_late" => {
-                    say(escaped(&declined.message));
+                "paused" | "too_late" if last_failure.is_none() => {
+                    if !self.args.quiet {
+                        say(escaped(&declined.message));
+                    }
                     break self.conclude(result, report);
                 }
                 verdict => {
@@ -151,7 +153,8 @@ impl Runner<'_> {
     fn may_retry(&self, report: &Report) -> bool {
         let has_failed = match &report.error {
             Some(error) => {
-                error.code == "timed_out" || (error.code == "lost" && error.exit == Exit::Unavailable)
+                matches!(&*error.code, "timed_out" | "unwell")
+                    || (error.code == "lost" && error.exit == Exit::Unavailable)
             }
             None => report.outcome == Outcome::Failed,
         };
@@ -177,7 +180,9 @@ impl Runner<'_> {
             report.error.insert(failure).exit
         });
         report.exit_code = exit.shell_code();
-        if (args.repeat || args.attempts.is_some()) && report.outcome == Outcome::Failed {
+        if (args.repeat || args.attempts.is_some() || (args.line.is_some() && self.job.is_some()))
+            && report.outcome == Outcome::Failed
+        {
             say(format!(
                 "job {} failed: the command exited with {}",
                 quoted_list(&args.names),

@@ -45,6 +45,28 @@ fn signal_ends_the_pause_between_attempts() {
 }
 
 #[test]
+fn pause_between_attempts_keeps_the_failure() {
+    let node = Server::start();
+    let script = format!("{} jobs job --pause >&2; exit 7", support::binary());
+    Daily::new().run(&node, "--attempts 2 job", &script).ends_as("failed", 7);
+    let skipped = Daily::new().run(&node, "--quiet job", "false").ends_as("not_started", 0);
+    assert!(
+        !skipped.stderr.lines().any(|line| line.contains("paused") && !line.starts_with('{')),
+        "{}",
+        skipped.stderr
+    );
+}
+
+#[test]
+fn failed_health_check_uses_up_an_attempt() {
+    let node = Server::start();
+    let flags = "--attempts 2 --retry-after 100ms --health false --health-every 200ms job";
+    Daily::new().run(&node, flags, "exec sleep 600").end();
+    assert_eq!(last_end(&node), "failed: health check failed");
+    assert_eq!(record(&node)["attention"], "out_of_attempts");
+}
+
+#[test]
 fn senseless_options_are_refused() {
     let node = Server::start();
     let with_cron = [

@@ -2,13 +2,13 @@
 
 use api::calls::{GetPlan, StartVerdict};
 use api::wire::{Occurrence, Span};
-use lease::Quoted;
+use lease::{Attempt, Quoted};
 
 use super::state::{Ledger, Stage};
 use super::{CATCH_UP_DEFAULT_MS, DAY_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, seconds};
 
 const RETRY_AFTER_DEFAULT_MS: u64 = 10_000;
-/// After the time for catching up, an interrupted occurrence gets this many attempts. A job that
+/// After its first hour, an interrupted occurrence gets this many attempts. A job that
 /// kills its process would otherwise do so until its next time.
 const LATE_ATTEMPTS_MAX: usize = 10;
 
@@ -30,21 +30,27 @@ pub(super) fn next_attempt(
             let first = request.retry_after_ms.unwrap_or(RETRY_AFTER_DEFAULT_MS);
             Ok(ended.saturating_add(first.saturating_mul(2u64.saturating_pow(failures.saturating_sub(1)))))
         }
-        Stage::Interrupted => {
-            let catch_up = request.catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS);
-            let late_from = requested.map_or(at.saturating_add(catch_up), |it| it.at_ms);
-            let reports = ledger.state.job.recent().iter().map(|it| &it.report);
-            let late =
-                reports.filter(|it| it.occurrence.as_str() == key && it.started_at_ms >= late_from).count();
-            if late >= LATE_ATTEMPTS_MAX {
-                return Err(format!(
-                    "it was interrupted after {late} late attempts, and the limit is {LATE_ATTEMPTS_MAX}"
-                ));
-            }
-            Ok(0)
+        Stage::Interrupted if is_given_up(ledger, key, at) => {
+            Err(format!("its attempts are interrupted, and the limit of {LATE_ATTEMPTS_MAX} is reached"))
         }
+        Stage::Interrupted => Ok(0),
         _ => Ok(requested.map_or(0, |it| it.at_ms.min(ledger.clock_ms))),
     }
+}
+
+/// Whether an interrupted occurrence gets no more attempts. A frequent job has no second hour, so
+/// with a limit on attempts, each crash counts from the start.
+pub(super) fn is_given_up(ledger: &Ledger<'_>, key: &str, at: u64) -> bool {
+    let is_counted = |attempt: &&Attempt| match ledger.request_for(key) {
+        Some(request) => attempt.report.started_at_ms >= request.at_ms,
+        None => {
+            let has_limit = ledger.details(attempt).is_some_and(|it| it.attempts_max.is_some());
+            attempt.report.started_at_ms >= at + CATCH_UP_DEFAULT_MS
+                || (has_limit && attempt.report.end.is_none())
+        }
+    };
+    let attempts = ledger.state.job.recent().iter().filter(|it| it.report.occurrence.as_str() == key);
+    ledger.stage(key) == Stage::Interrupted && attempts.filter(is_counted).count() >= LATE_ATTEMPTS_MAX
 }
 
 /// Whether the job already had this schedule at the occurrence's time, or has tried it since.

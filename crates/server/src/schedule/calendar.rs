@@ -89,10 +89,18 @@ impl Schedule {
     pub(crate) fn is_same_as(&self, text: &ScheduleText, now: u64) -> bool {
         let has_same_times = |other: Schedule| {
             let next = self.after(now).next().map_or(now, |it| it.scheduled_at_ms);
-            (other.pattern == self.pattern && text.zone == self.text.zone)
+            // This spares the search for the usual case, such as UTC and Etc/UTC.
+            let mut weeks = (0..53).filter_map(|week| instant(now + week * 7 * DAY_MS));
+            (other.pattern == self.pattern
+                && weeks.all(|at| other.zone.to_offset(at) == self.zone.to_offset(at)))
                 || other.until(next).take(COMPARED_COUNT).eq(self.until(next).take(COMPARED_COUNT))
         };
         *text == self.text || Schedule::of(text).is_ok_and(has_same_times)
+    }
+
+    /// The expression in its normal form, which has no seconds.
+    pub fn cron(&self) -> &str {
+        self.text.cron.as_str()
     }
 
     /// A warning if another scheduler reads other times from the expression.
@@ -102,7 +110,11 @@ impl Schedule {
 
     /// The form that [`Schedule::find`] expects of a typed key, such as `2026-12-26 03:00`.
     pub fn normal_key(key: &str) -> String {
-        unquoted(key).replace([' ', 't'], "T")
+        let mut key = unquoted(key).to_owned();
+        if key.starts_with('2') && matches!(key.get(10..11), Some(" " | "t")) {
+            key.replace_range(10..11, "T");
+        }
+        key
     }
 
     /// The occurrence with this key.

@@ -7,6 +7,7 @@ use api::wire::{JobAttempt, Occurrence, ScheduleView};
 use lease::job_records::OccurrenceSummary;
 use lease::{Attempt, AttemptOutcome, JOB_ATTEMPTS_MAX, Key};
 
+use super::attempts::is_given_up;
 use super::state::Ledger;
 use super::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
@@ -108,11 +109,11 @@ impl Ledger<'_> {
     /// What an operator must know before the job is overdue.
     fn attention(&self, rows: &[OccurrenceView]) -> Option<&'static str> {
         let newest = self.state.job.recent().iter().find(|it| !it.report.is_under_marker())?;
-        let latest =
-            rows.iter().filter(|it| it.scheduled_at_ms.is_some()).max_by_key(|it| it.scheduled_at_ms);
-        let is_out_of_attempts = latest.and_then(|it| self.record.summary(&it.key)).is_some_and(|it| {
-            let limit = self.details(&it.last).and_then(|details| details.attempts_max);
-            !it.has_succeeded && limit.is_some_and(|limit| self.failures(it.key()) >= limit)
+        let latest = rows.iter().filter_map(|it| Some((it.scheduled_at_ms?, it.key.as_str()))).max();
+        let is_out_of_attempts = latest.is_some_and(|(at, key)| {
+            let limit = self.record.summary(key).and_then(|it| self.details(&it.last)?.attempts_max);
+            let has_reached_limit = limit.is_some_and(|limit| self.failures(key) >= limit);
+            (has_reached_limit && !self.has_succeeded(key)) || is_given_up(self, key, at)
         });
         let has_timed_out = newest.report.end.is_some_and(|end| end.outcome == AttemptOutcome::TimedOut);
         if self.is_over_time(newest) || (has_timed_out && !is_out_of_attempts) {

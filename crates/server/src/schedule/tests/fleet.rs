@@ -195,6 +195,15 @@ fn interrupted_occurrence_stays_due_for_ten_late_attempts() {
 }
 
 #[test]
+fn with_a_limit_crashes_count_in_the_first_hour_and_deployments_do_not() {
+    let mut fleet = Fleet::new();
+    fleet.options.attempts = Some(4);
+    assert_eq!(fleet.run(12, 1, Some(Terminated)).len(), 12);
+    assert_eq!(fleet.run(12, 10 * MINUTE_MS, None).len(), 10);
+    assert_eq!(fleet.view().attention.unwrap(), "out_of_attempts");
+}
+
+#[test]
 fn nothing_is_offered_again_if_it_may_be_done_or_was_revoked() {
     let changes: [fn(&mut Fleet); 5] = [
         |it| {
