@@ -58,13 +58,16 @@ def before_call(context: HookContext, case: Case[Any], kwargs: dict[str, Any]) -
             case.body = {}
         case "/v1/acquire":
             replace_valid(case.body, "timeout_ms", waits, SHORT_WAIT_MS)
-        case "/v1/schedule" if is_valid:
+        case "/v1/schedule" | "/v1/jobs/plan" | "/v1/jobs/may-start" if is_valid:
             # Random values would never get past the parser and the check of the clock.
             now_ms = time.time_ns() // 1_000_000
             case.query.update(SCHEDULE, now_ms=now_ms, started_ms=now_ms)
-        case "/v1/report" if is_valid and isinstance(case.body, dict):
-            if any(case.body.get(field) is not None for field in SCHEDULE):
-                case.body.update(SCHEDULE)
+        case "/v1/jobs/register" if is_valid and isinstance(case.body, dict):
+            case.body.update(SCHEDULE)
+        case "/v1/report" | "/v1/jobs/report" if is_valid and isinstance(case.body, dict):
+            report: Any = case.body.get("report", case.body)
+            if any(report.get(field) is not None for field in SCHEDULE):
+                report.update(SCHEDULE)
         case "/v1/wait":
             replace_valid(case.query, "timeout_ms", waits, SHORT_WAIT_MS)
         case "/v1/watch":
@@ -78,6 +81,7 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
     change = body.get("change") or {}
     fields = {**case.query, **case.path_parameters, **body, **change, **change.get("create", {})}
     fields |= body.get("create", {}) | body.get("create", {}).get("invitees", {})
+    fields |= body.get("report", {})
     value = fields.get(error.get("field", "").split(".")[-1])
     match case.path, error["code"], error.get("field"):
         case _, "index_ahead", _:
@@ -85,7 +89,7 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
         case _, "bad_request", _ if isinstance(value, float):
             # JSON Schema takes 5.0 for an integer.
             return True
-        case "/v1/schedule", "bad_ttl", "cron":
+        case "/v1/schedule" | "/v1/jobs/plan" | "/v1/jobs/may-start", "bad_ttl", "cron":
             # An earlier request may have lowered the namespace's longest cooldown.
             return True
         case _, "bad_ttl", _:
@@ -93,13 +97,19 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             return "revision" in error
         case "/v1/acquire", "bad_name", "name" if body.get("slots"):
             return exceeds_bytes("name", f"{value}/{body['slots'] - 1}")
-        case "/v1/schedule", "bad_name", "name":
+        case "/v1/schedule" | "/v1/jobs/plan" | "/v1/jobs/may-start", "bad_name", "name":
             return exceeds_bytes("name", f"{value}/for/2000-01-01T00:00_2")
         case _, "bad_name" | "too_large", str(field):
             return exceeds_bytes(field, value)
-        case "/v1/leases" | "/v1/jobs" | "/v1/search", "bad_request", "after":
+        case "/v1/leases" | "/v1/jobs" | "/v1/jobs/records" | "/v1/search", "bad_request", "after":
             # A cursor must come from a page.
             return True
+        case "/v1/jobs/run", "bad_request", "key":
+            # The key must be a past time of the job's schedule.
+            return fields.get("key") is not None
+        case "/v1/jobs/may-start", "bad_request", "key":
+            # It shares its parameters with the plan, for which the key is optional.
+            return fields.get("key") is None
         case "/v1/join", "unauthenticated", _:
             # The secret must come from an invitation.
             return True
