@@ -15,9 +15,10 @@ execute() { # statement, value of :'key'
 
 serve() {
   # With -c, the whole line runs under the lease. A replica that skips the job leaves the archive alone.
+  # The line needs its own trap, because the exit of its shell would terminate psql.
   # shellcheck disable=SC2016
   SCRIPT=$0 tenure run --cron '* * * * *' --zone UTC --repeat --attempts 4 --retry-after 5s --finish-within 20s \
-    billing/report -c '"$SCRIPT" report | gzip >"${REPORTS:-.}/$TENURE_OCCURRENCE.gz"' &
+    billing/report -c 'trap "exit 143" TERM; "$SCRIPT" report | gzip >"${REPORTS:-.}/$TENURE_OCCURRENCE.gz"' &
   job=$!
   trap 'kill $job $!; wait; exit 0' INT TERM
   # `tenure run` exits after one term. This loop does what Restart=always does under systemd.
