@@ -192,7 +192,8 @@ async def measure_bursts(leader: Member, size: Size) -> dict[str, float]:
     for kind, times in delays.items():
         spread = f"{min(times):.0f} to {max(times):.0f}"
         print(f"{kind}: median {statistics.median(times):.0f} ms ({spread}); {dict(replies[kind])}")
-        assert replies[kind].keys() - {"overloaded"} == {"answered"}
+    for codes in replies.values():
+        assert codes.keys() - {"overloaded"} == {"answered"}
     return {kind: statistics.median(times) for kind, times in delays.items()}
 
 
