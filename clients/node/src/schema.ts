@@ -662,7 +662,7 @@ export interface components {
             /** @description The job's namespace. */
             namespace?: string;
             /**
-             * Format: uint64
+             * Format: int64
              * @description The caller's wall clock. A new or changed schedule counts from this time.
              */
             now_ms: number;
@@ -748,7 +748,7 @@ export interface components {
         /** @description A report with the attempt's limits and reason. Idempotent: the first reported end stays. */
         ReportAttempt: {
             /**
-             * Format: int32
+             * Format: int64
              * @description That field of the runner's `plan` calls.
              */
             attempts?: number | null;
@@ -758,7 +758,7 @@ export interface components {
              */
             deadline_ms?: number | null;
             /**
-             * Format: int64
+             * Format: uint64
              * @description The runner's limit on the attempt's time.
              */
             max_time_ms?: number | null;
