@@ -17,7 +17,7 @@ const POLL_MIN_MS: u64 = 10_000;
 /// The same with `--dev`, so that a test need not wait for the run that it has requested.
 const DEV_POLL_MIN_MS: u64 = 500;
 /// A member aims at one poll in this time.
-const POLL_SPACING: Duration = Duration::from_millis(50);
+const POLL_SPACING: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(super) struct Calendars {
@@ -99,8 +99,8 @@ mod tests {
 
     #[test]
     fn more_schedulers_sleep_longer() {
-        assert_eq!(polls(100), 100 * 360);
-        assert!(polls(2_000) < 21 * 3_600);
+        assert_eq!(polls(90), 90 * 360);
+        assert!(polls(2_000) < 11 * 3_600);
         assert!(polls(10_000) < 38 * 3_600);
     }
 }

@@ -30,6 +30,7 @@ impl Service {
         caller: &Caller,
         call: ReportAttempt,
     ) -> PrepareResult<Draft> {
+        parse::deadline(call.report.deadline_ms)?;
         let report = Report { deadline_ms: call.deadline_ms.or(call.report.deadline_ms), ..*call.report };
         let parsed = parse::report(&report)?;
         let key = parse::key(&report.namespace, &report.name)?;
@@ -93,6 +94,7 @@ impl Service {
 
     async fn request_run(&self, caller: &Caller, call: &RunJob) -> Result<api::calls::RequestedRun, Problem> {
         let key = parse::key(&call.namespace, &call.name)?;
+        parse::deadline(call.deadline_ms)?;
         let wanted = call.key.as_deref().map(Schedule::normal_key);
         self.read_barrier_at(JOB_RECORDS_SINCE).await?;
         let now_ms = wall_millis();
