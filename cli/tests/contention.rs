@@ -117,7 +117,9 @@ fn relay_without_queues(node: &Server, reply: Option<Value>) -> String {
             while let Ok(message) = client.read() {
                 let Message::Text(text) = message else { continue };
                 let frame: Value = serde_json::from_str(&text).unwrap();
-                let is_new = ["queue", "queues", "jobs"].iter().any(|call| frame["call"].get(call).is_some());
+                let is_new = ["queue", "queues", "jobs", "job_records"]
+                    .iter()
+                    .any(|call| frame["call"].get(call).is_some());
                 let response = match &reply {
                     _ if !is_new => member.ask(&text),
                     Some(reply) => json!({"id": frame["id"], "reply": reply}),

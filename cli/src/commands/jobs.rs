@@ -96,8 +96,8 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
         let session = args.cluster.connect().await?;
         let records = Records::open(&session, args.cluster.patience).await?;
         match &args.name {
-            Some(name) if args.run.is_some() => return control::run(args, &records, name).await,
-            Some(name) if args.pause || args.resume => return control::pause(args, &records, name).await,
+            Some(name) if args.run.is_some() => return control::run(args, records, name).await,
+            Some(name) if args.pause || args.resume => return control::pause(args, records, name).await,
             _ => {}
         }
         let is_one_namespace = call.namespace.is_some();

@@ -17,7 +17,7 @@ use crate::times::utc;
 const START_WITHIN_MS: u64 = 10_000;
 const READ_EVERY: Duration = Duration::from_millis(250);
 
-pub(super) async fn pause(args: &Jobs, records: &Records<'_>, name: &str) -> Result<(), Failure> {
+pub(super) async fn pause(args: &Jobs, mut records: Records<'_>, name: &str) -> Result<(), Failure> {
     let mut call = PauseJob::default();
     call.namespace.clone_from(&args.cluster.namespace);
     call.name = name.to_owned();
@@ -41,7 +41,7 @@ pub(super) async fn pause(args: &Jobs, records: &Records<'_>, name: &str) -> Res
 }
 
 /// Requests a run, and waits for its start.
-pub(super) async fn run(args: &Jobs, records: &Records<'_>, name: &str) -> Result<(), Failure> {
+pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Result<(), Failure> {
     let mut call = RunJob::default();
     call.namespace.clone_from(&args.cluster.namespace);
     call.name = name.to_owned();
@@ -60,7 +60,7 @@ pub(super) async fn run(args: &Jobs, records: &Records<'_>, name: &str) -> Resul
         ..ListJobs::default()
     };
     let started =
-        tokio::time::timeout(Duration::from_millis(within_ms), start(records, list, &request)).await;
+        tokio::time::timeout(Duration::from_millis(within_ms), start(&records, list, &request)).await;
     let Ok(attempt) = started else {
         let message = format!(
             "no scheduler has started {} of {} within {within}. The request stays until {}. It waits for a run \

@@ -26,14 +26,13 @@ impl<'a> Records<'a> {
     }
 
     /// Sends a call that changes a record.
-    pub(super) async fn change(&self, call: Call) -> Result<Reply, Failure> {
+    pub(super) async fn change(&mut self, call: Call) -> Result<Reply, Failure> {
         if self.cluster_version < JOB_RECORDS_SINCE {
-            let message = format!(
-                "this needs cluster version {JOB_RECORDS_SINCE}, and the cluster has {}. Nothing was done; \
-                 upgrade all members, and run `tenure members upgrade`",
-                self.cluster_version
-            );
-            return Err(Failure::new(Exit::Refused, "version", message));
+            // A member that has just started may not know the version yet. With `needs`, it asks the leader.
+            let hello = Hello { version: api::VERSION, needs: Some(JOB_RECORDS_SINCE), ..Hello::default() };
+            let welcome = self.session.execute(Call::Hello(hello), self.patience).await;
+            welcome.map_err(|error| Failure::from(error).of_new_command("this option"))?;
+            self.cluster_version = JOB_RECORDS_SINCE;
         }
         let reply = self.session.execute(call, self.patience).await;
         reply.map_err(|error| match error {
