@@ -165,7 +165,12 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     put("read", None, (format!("GET /v1/jobs/records?{query}"), None), "job_records", of.clone());
     for (right, path, call, body) in [
         ("hold", "report", "report_attempt", json!({"report": report})),
-        ("hold", "register", "register_job", with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 1}))),
+        (
+            "hold",
+            "register",
+            "register_job",
+            with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 1u64 << 42})),
+        ),
         ("hold", "run", "run_job", of.clone()),
         ("pause", "pause", "pause_job", with(json!({"paused": true}))),
         ("pause", "pause", "pause_job", with(json!({"paused": false}))),

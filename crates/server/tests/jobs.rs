@@ -97,10 +97,12 @@ fn invalid_report_names_its_field() {
 #[test]
 fn registered_job_is_listed_only_with_records() {
     let node = Node::start();
-    let job = json!({"name": "job", "cron": "0 0 3 * * ?", "zone": "utc", "now_ms": 1});
+    let two_days_ago = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 - 49 * 3_600_000;
+    let job = json!({"name": "job", "cron": "0 0 3 * * ?", "zone": "utc", "now_ms": two_days_ago});
     assert_eq!(node.post("/v1/jobs/register", &job.to_string()).status, 204);
-    let record = &node.get("/v1/jobs/records").json()["jobs"][0];
-    assert_eq!(record["schedule"]["cron"], "0 3 * * *");
+    let page = node.get("/v1/jobs/records").json();
+    let record = &page["jobs"][0];
+    assert_eq!(record["schedule"]["cron"], "0 3 * * *", "{page}");
     assert_eq!(record["occurrences"][1]["state"], "missed");
     for path in ["/v1/jobs", "/v1/jobs?name=job"] {
         assert_eq!(node.get(path).json()["jobs"], json!([]));

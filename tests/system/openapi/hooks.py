@@ -99,6 +99,11 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             return exceeds_bytes("name", f"{value}/{body['slots'] - 1}")
         case "/v1/schedule" | "/v1/jobs/plan" | "/v1/jobs/may-start", "bad_name", "name":
             return exceeds_bytes("name", f"{value}/for/2000-01-01T00:00_2")
+        case "/v1/jobs/run", "bad_name", "name":
+            return exceeds_bytes("name", f"{value}/for/2000-01-01T00:00:00")
+        case "/v1/jobs/run", "bad_request", None:
+            # An earlier request may have paused the job.
+            return "has paused it" in error["message"]
         case _, "bad_name" | "too_large", str(field):
             return exceeds_bytes(field, value)
         case "/v1/leases" | "/v1/jobs" | "/v1/jobs/records" | "/v1/search", "bad_request", "after":
