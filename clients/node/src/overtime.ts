@@ -1,5 +1,5 @@
 // The time limit of a job. JavaScript cannot interrupt a job, so a warning may be the only sign
-// of one that hangs.
+// that the job hangs.
 
 import { now, setAlarm } from "./clock.js";
 import { TimedOutError, warn } from "./errors.js";

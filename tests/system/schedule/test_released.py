@@ -26,7 +26,7 @@ from .programs import (
 from .schedule import CRASH, FAILURE, SUCCESS
 
 FULL_SECONDS = 2 * OFFER_AGAIN_SECONDS
-#: With `--dev`, a scheduler polls twice a second. One that spins sends hundreds of messages.
+#: With `--dev`, a scheduler polls twice a second. A busy loop would send hundreds of messages.
 MESSAGES_A_SECOND_MAX = 6
 
 pytestmark = [*BUILDS["go"], *BUILDS["node"], pytest.mark.prepare(call=build_released_binary)]

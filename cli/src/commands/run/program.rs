@@ -42,7 +42,7 @@ impl Fault {
         Fault { detail: format!("{words} {}", self.detail), ..self }
     }
 
-    /// The error of the run. `effect` says what was done.
+    /// The error of the run. `effect` tells the user how far the run got.
     pub(super) fn failure(&self, program: &OsStr, effect: &str) -> Failure {
         let word = program.to_string_lossy();
         let remedy = if word.is_empty() {

@@ -72,7 +72,7 @@ pub(crate) fn wall_seconds() -> i64 {
     i64::try_from(rustls::pki_types::UnixTime::now().as_secs()).unwrap_or(i64::MAX)
 }
 
-/// The wall clock, in Unix milliseconds. For display only.
+/// The wall clock, in Unix milliseconds. It paces jobs, and decides nothing about leases.
 pub(crate) fn wall_millis() -> u64 {
     std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64)
 }

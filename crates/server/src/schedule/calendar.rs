@@ -1,6 +1,6 @@
-//! Parses a schedule, and finds its occurrences. Times are Unix milliseconds.
+//! Finds the occurrences of a schedule. Times are Unix milliseconds.
 //!
-//! The library parses and matches the fields. The search is ours, because it must be bounded, and
+//! The library matches the fields. The search is ours, because it must be bounded, and
 //! must give the same keys in both directions when the clocks change.
 
 use std::iter::successors;

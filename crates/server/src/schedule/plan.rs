@@ -39,7 +39,7 @@ pub(crate) fn plan(
     let mut plan = Plan::default();
     plan.step = step(schedule, request, ledger)?;
     plan.step.wait_ms = plan.step.wait_ms.min(poll_ms);
-    // Of two schedulers that disagree, the one that started last wins, as a deployment needs it.
+    // If two schedulers disagree, the newer one wins, so that a deployment can change the schedule.
     let is_outdated =
         ledger.record.registration.as_ref().is_none_or(|it| {
             it.schedule != *schedule.text() && it.registered_at_ms < Some(request.started_ms)

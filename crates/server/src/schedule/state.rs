@@ -84,8 +84,8 @@ impl Ledger<'_> {
         self.record.pauses.iter().any(|it| it.at_ms <= at && it.until_ms.is_none_or(has_end_after))
     }
 
-    /// The request, unless it has expired. One that has begun stays for its retries, but not until
-    /// the marker of its success could expire.
+    /// The request, unless it has expired. A started request lasts longer, for its retries. It
+    /// still expires before the marker of its success can.
     pub(super) fn request(&self) -> Option<&RunRequest> {
         self.record.request.as_ref().filter(|it| {
             let expiry = if self.has_begun(it) {
