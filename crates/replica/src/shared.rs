@@ -10,6 +10,7 @@
 mod liveness;
 mod load;
 mod members;
+mod revokes;
 mod state;
 mod submit;
 
@@ -85,6 +86,7 @@ impl Shared {
             queue: Queue::default(),
             events: Events::new(window),
             key_watches: KeyWatches::default(),
+            revokes: revokes::Revokes::default(),
             applied: None,
             roster: Roster::default(),
             removed: BTreeSet::new(),

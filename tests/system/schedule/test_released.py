@@ -133,3 +133,22 @@ def test_scheduler_outlasts_a_full_namespace_without_spinning(
         job.outlast_next_offer()
         assert len(job.starts()) == 1
         assert job.states() == ["succeeded"]
+
+
+@overlap(4)
+@pytest.mark.slow
+@pytest.mark.parametrize("program", RELEASED)
+def test_revoked_run_does_not_start_again(
+    programs: Programs, cluster: Tenure, program: str
+) -> None:
+    with contextlib.ExitStack() as stack:
+        job = Nightly(stack, cluster)
+        work = f"{RECORD_START}; exec sleep 600"
+        runner = job.start(
+            [*programs[program], nightly.NAME, job.cron, "UTC", "600", "sh", "-c", work]
+        )
+        runner.wait_until(lambda _: job.starts())
+        cluster.operate("revoke", nightly.NAME, f"--namespace={job.namespace}")
+        until("the run has ended", lambda: job.states() not in ([], ["running"]))
+        job.outlast_next_offer()
+        assert len(job.starts()) == 1

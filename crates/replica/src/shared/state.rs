@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use lease::{BatchResult, Table};
 
+use super::revokes::Revokes;
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
 use crate::key_watches::KeyWatches;
@@ -20,6 +21,7 @@ pub(crate) struct State {
     pub(crate) queue: Queue,
     pub(crate) events: Events,
     pub(crate) key_watches: KeyWatches,
+    pub(crate) revokes: Revokes,
     pub(crate) applied: Option<LogId>,
     pub(crate) roster: Roster,
     /// The ids of removed members. They are never reused, because their votes and acknowledgements
@@ -58,6 +60,7 @@ impl State {
         at: Reading,
         now: Mono,
     ) -> Notifications {
+        self.revokes.on_applied(&applied.events);
         let State { table, waits, queue, events, key_watches, led, .. } = self;
         let free = waits.batch_applied(&applied.freed, at.revision, |key| table.is_free(key));
         let granted = queue.on_applied(applied, table, at);

@@ -21,6 +21,12 @@ impl Service {
         }
         let mut call = ReportAttempt::default();
         call.once_each = is_key_of_unit(&report.occurrence, report.started_at_ms);
+        // Without this reason, the run would look interrupted, and start again.
+        if report.outcome.as_deref() == Some("terminated")
+            && self.backend.was_revoked(lease::Token::from_u64(report.token))
+        {
+            call.reason = Some("revoked".to_owned());
+        }
         *call.report = report;
         self.prepare_attempt(caller, call)
     }
