@@ -13,10 +13,6 @@ use crate::commands::lease_commands::millis;
 use crate::exit::{Failure, quoted};
 use crate::output::say;
 
-/// As in a member's plan, a marker lasts ten gaps, at least two hours, and longer than `--catch-up`.
-const REMEMBER_GAPS: u64 = 10;
-const REMEMBER_MIN_MS: u64 = 2 * 3_600_000;
-
 pub(crate) struct ManualRun {
     pub(super) occurrence: Occurrence,
     /// The marker's cooldown, if the namespace allows it.
@@ -46,9 +42,7 @@ impl ManualRun {
         if at > now {
             return Err(refusal("lies in the future"));
         }
-        let gap = schedule.after(at).next().map_or(longest_gap, |next| next.scheduled_at_ms - at);
-        let remember_ms =
-            (REMEMBER_GAPS * gap).max(REMEMBER_MIN_MS).max(args.catch_up.map_or(0, millis) + gap);
+        let remember_ms = schedule.remember_ms(at, args.catch_up.map(millis));
         Ok(Some(ManualRun { occurrence, remember_ms }))
     }
 

@@ -13,7 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use lease::{Name, Quoted, RELEASE_COOLDOWN_MAX, ScheduleText};
 
 use super::expression::{self, invalid, unquoted};
-use super::{DAY_MS, HOUR_MS, MINUTE_MS, SKEW_MAX_MS};
+use super::{CATCH_UP_DEFAULT_MS, DAY_MS, HOUR_MS, MINUTE_MS, REMEMBER_MIN_MS, SKEW_MAX_MS};
 
 /// Longer than any accepted gap.
 const SEARCH_MS_MAX: u64 = RELEASE_COOLDOWN_MAX.as_millis() + 2 * DAY_MS;
@@ -124,6 +124,12 @@ impl Schedule {
         let first = u64::try_from(local.earlier().ok()?.as_millisecond()).ok()?;
         let last = u64::try_from(local.later().ok()?.as_millisecond()).ok()?;
         (first..=last).step_by(MINUTE_MS as usize).filter_map(|at| self.at(at)).find(|it| it.key == key)
+    }
+
+    /// The cooldown of the marker of the occurrence at this time, if its namespace allows it.
+    pub fn remember_ms(&self, at: u64, catch_up_ms: Option<u64>) -> u64 {
+        let gap = self.after(at).next().map_or(0, |next| next.scheduled_at_ms - at);
+        (10 * gap).max(REMEMBER_MIN_MS).max(catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS).saturating_add(gap))
     }
 
     /// The key of a requested run. Its seconds keep it apart from those of scheduled times.

@@ -44,11 +44,6 @@ pub(crate) fn cluster_time(caller_ms: u64, member_ms: u64) -> u64 {
     if caller_ms.abs_diff(member_ms) <= SKEW_MAX_MS { member_ms } else { caller_ms }
 }
 
-/// The cooldown of a marker, if its namespace allows it.
-fn remember_ms(gap_ms: u64, catch_up_ms: u64) -> u64 {
-    (10 * gap_ms).max(REMEMBER_MIN_MS).max(catch_up_ms.saturating_add(gap_ms))
-}
-
 fn seconds(millis: u64) -> Span {
     Span(millis / 1_000 * 1_000)
 }

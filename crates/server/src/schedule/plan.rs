@@ -7,7 +7,7 @@ use lease::Quoted;
 use super::calendar::NEXT_COUNT;
 use super::offers::Offers;
 use super::state::Ledger;
-use super::{CATCH_UP_DEFAULT_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms, remember_ms, seconds};
+use super::{MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms, seconds};
 
 /// The response to a caller with a wrong clock. With `repeat`, it waits for a correction.
 pub(crate) fn wrong_clock(request: &GetPlan, member_ms: u64) -> Result<Plan, Problem> {
@@ -88,13 +88,12 @@ fn step(schedule: &Schedule, request: &GetPlan, ledger: &Ledger<'_>) -> Result<S
     let next: Vec<_> = schedule.after(at).take(NEXT_COUNT).collect();
     let gap = next.first().ok_or_else(stale)?.scheduled_at_ms - at;
     let until_next = (at + gap).saturating_sub(request.now_ms);
-    let catch_up = request.catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS);
     let text = schedule.text();
     let mut plan = SchedulePlan {
         cron: text.cron.to_string(),
         zone: text.zone.to_string(),
         next,
-        remember_ms: remember_ms(gap, catch_up).min(cooldown_max_ms),
+        remember_ms: schedule.remember_ms(at, request.catch_up_ms).min(cooldown_max_ms),
         timeout_ms: if request.repeat { until_next } else { gap },
         wait_ms: until_next,
         after_ms: request.after_ms.unwrap_or(0).max(at),

@@ -4,8 +4,8 @@ use api::calls::RequestedRun;
 use api::wire::{Code, Occurrence, Problem, Span};
 use lease::Quoted;
 
+use super::Schedule;
 use super::state::{Ledger, Stage};
-use super::{CATCH_UP_DEFAULT_MS, Schedule, remember_ms};
 
 impl Ledger<'_> {
     /// The job's schedule, without which it can be neither run now nor paused.
@@ -100,8 +100,7 @@ impl Ledger<'_> {
             return Err((Code::Cooldown, why));
         }
         let at = occurrence.scheduled_at_ms;
-        let gap = schedule.after(at).next().map_or(0, |next| next.scheduled_at_ms - at);
-        let remember = remember_ms(gap, CATCH_UP_DEFAULT_MS).min(self.state.cooldown_max_ms);
+        let remember = schedule.remember_ms(at, None).min(self.state.cooldown_max_ms);
         if self.clock_ms >= at + remember {
             let why = format!(
                 "{key} may have succeeded, because its marker lasts only {}. Give no key, or use `tenure run --once-for`",
