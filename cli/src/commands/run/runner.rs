@@ -28,6 +28,9 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
         cron: None,
         job: None,
     };
+    if args.repeat && args.line.is_some() {
+        shell_line::check_syntax(&runner.argv);
+    }
     Ok(runtime()?.block_on(async {
         match runner.prepare().await {
             Ok(()) if args.repeat => runner.repeat().await,

@@ -20,6 +20,15 @@ pub(super) fn command(line: &str) -> Vec<OsString> {
     ["/bin/sh", "-c", line].map(OsString::from).into()
 }
 
+/// Warns of a syntax error in the result of [`command`], which a scheduler would otherwise find at night.
+/// It is no refusal, because a line can change the syntax as it runs, with `shopt -s extglob`.
+pub(super) fn check_syntax(argv: &[OsString]) {
+    let check = Command::new(&argv[0]).arg("-n").args(&argv[1..]).env_remove("BASH_ENV").output();
+    if check.is_ok_and(|output| !output.status.success()) {
+        say("warning: the line after -c has a syntax error, so its runs will fail; try it with `sh -n -c`");
+    }
+}
+
 fn has_pipefail(shell: &str) -> bool {
     // bash would run the script in BASH_ENV, although no lease is held yet.
     let probe = Command::new(shell).args(["-o", "pipefail", "-c", ":"]).env_remove("BASH_ENV").output();

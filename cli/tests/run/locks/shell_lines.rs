@@ -29,3 +29,13 @@ fn flag_of_a_command_is_not_taken_for_a_line() {
     assert!(node.fails(&["run", "job", "gzip", "-c", "true"], 2).contains("-- is missing"));
     node.fails(&["run", "job", "-c", "true", "--", "true"], 2);
 }
+
+#[test]
+fn scheduler_reports_a_syntax_error_at_its_start() {
+    let node = Server::start();
+    for (line, warns) in [("echo 'a", true), ("echo a", false)] {
+        // The unknown zone ends the scheduler.
+        let run = ["run", "job", "--repeat", "--cron", "@daily", "--zone", "Nowhere", "-c", line];
+        assert_eq!(node.fails(&run, 2).contains("syntax error"), warns);
+    }
+}
