@@ -26,7 +26,7 @@ DUE = date(2024, 6, 1)
 LEAD = timedelta(seconds=5)
 LINE = re.compile(
     r"^(?P<minute>\d+) (?P<hour>\d+) \* \* \* .*tenure run --cron .* --zone (?P<zone>\S+) .*?"
-    r"(?P<name>\S+) -c '(?P<program>\w+)[^|]*\| gzip > ?/var/backups/(?P<archive>\S+)'$",
+    r"(?P<name>\S+) -c 'cd /var/backups && (?P<program>\w+)[^|]*\| gzip .* (?P<archive>\S+)'$",
     re.MULTILINE,
 )
 #: Hides the machine's crontabs, PAM rules and system log, and installs the files of the folder $1.
