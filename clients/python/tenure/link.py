@@ -325,8 +325,10 @@ class Link:
     # The library's own pings would close a link that must stay open for a claim.
     async def _keep_alive(self) -> None:
         while self.cause is None:
-            await timers.sleep(PING_INTERVAL_SECONDS)
-            await self._ping(PING_TIMEOUT_SECONDS)
+            read_at = self._socket.read_at
+            await timers.sleep(max(0, read_at + PING_INTERVAL_SECONDS - native.monotonic()))
+            if self._socket.read_at == read_at:
+                await self._ping(PING_TIMEOUT_SECONDS)
 
     def _take(self, frame: dict[str, Any]) -> None:
         push = frame.get("push", {})

@@ -11,6 +11,8 @@ from websockets.asyncio.client import ClientConnection
 from websockets.frames import DATA_OPCODES, Frame
 from websockets.protocol import Event, State
 
+from . import native
+
 READ_BYTES_MAX = 64 * 1024
 
 
@@ -23,6 +25,8 @@ class Socket(ClientConnection, asyncio.BufferedProtocol):
         self._read_buffer = memoryview(bytearray(READ_BYTES_MAX))
         #: How often data has arrived.
         self.reads = 0
+        #: When data last arrived, by `native.monotonic`.
+        self.read_at = native.monotonic()
         #: The fragments of an incomplete message.
         self._partial = bytearray()
         #: The messages that arrived before `deliver_to`.
@@ -52,6 +56,7 @@ class Socket(ClientConnection, asyncio.BufferedProtocol):
 
     def data_received(self, data: bytes) -> None:
         self.reads += 1
+        self.read_at = native.monotonic()
         super().data_received(data)
 
     def get_buffer(self, _size: int) -> memoryview:

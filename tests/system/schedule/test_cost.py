@@ -1,8 +1,9 @@
 """Measures what schedulers cost three members with TLS.
 
-With `--measure`, this takes six minutes, and needs an optimized binary and a quiet machine.
+With `--measure`, this takes a quarter of an hour, and needs an optimized binary and a quiet machine.
 Without it, a small run only shows that the measurement works. The schedulers are simulated: each
-has a job and a session of its own, and polls and pings as the clients do.
+has a job of its own, and either a session, as in Rust and Python, or a new connection for each
+poll, as in Go and Node.
 """
 
 import asyncio
@@ -14,6 +15,7 @@ import statistics
 import time
 from collections import Counter, defaultdict
 from typing import Any, NamedTuple
+from urllib.parse import urlencode
 
 import psutil
 import pytest
@@ -21,6 +23,7 @@ from rig import WAIT_SECONDS_MAX, Member, eventually
 from rig.managed import Managed
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.frames import Frame, Opcode
+from websockets.protocol import State
 
 from ..soak.calls import Session, Unavailable
 from .judge import Json
@@ -54,19 +57,48 @@ def size(pytestconfig: pytest.Config, monkeypatch: pytest.MonkeyPatch) -> Size:
     return FULL if pytestconfig.getoption("measure") else SMALL
 
 
-def dial(member: Member, ping_seconds: float | None = None) -> connect:
+class Socket(ClientConnection):
+    """Pings only after a silence, as the clients do."""
+
+    _timer: asyncio.TimerHandle | None = None
+
+    def data_received(self, data: bytes) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer = self.loop.call_later(PING_SECONDS, self._send_ping)
+        super().data_received(data)
+
+    def _send_ping(self) -> None:
+        if self.state is State.OPEN:
+            self.protocol.send_ping(b"")
+            self.send_data()
+
+
+class Http(NamedTuple):
+    member: Member
+
+    async def call(self, name: str, fields: Json) -> Any:
+        query = urlencode(fields | {"repeat": "true"})
+        register = ("POST", "/v1/jobs/register", fields)
+        request = ("GET", f"/v1/jobs/plan?{query}", None) if name == "plan" else register
+        status, body = await asyncio.to_thread(self.member.http, *request)
+        assert 200 <= status < 300, body
+        return body
+
+
+def dial(member: Member) -> connect:
     return connect(
         f"wss://{member.address}/v1/session",
         ssl=member.tls,
         additional_headers={"authorization": f"Bearer {member.token}"},
         open_timeout=WAIT_SECONDS_MAX,
-        ping_interval=ping_seconds,
-        ping_timeout=None,
+        ping_interval=None,
+        create_connection=Socket,
         proxy=None,
     )
 
 
-async def ask(session: Session, name: str, fields: Json) -> Any:
+async def ask(session: Session | Http, name: str, fields: Json) -> Any:
     """Repeats a call that a busy member refuses, as the clients do."""
     async with asyncio.timeout(WAIT_SECONDS_MAX):
         while True:
@@ -91,8 +123,13 @@ def first_plan(job: Json) -> Json:
 
 
 class Sleepers:
-    def __init__(self, cluster: Managed) -> None:
+    def __init__(self, cluster: Managed, transport: str) -> None:
+        self._transport = transport
         self._members = cluster.members
+        for member in self._members:
+            # As Go and Node do. The system's OpenSSL may prefer a slower curve.
+            assert member.tls
+            member.tls.set_ecdh_curve("X25519")
         self._starting = asyncio.Semaphore(32)
         self._started = 0
         self._polls = 0
@@ -102,7 +139,7 @@ class Sleepers:
         idle = await self._cores(size.seconds / 8)
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(self._schedule(it)) for it in range(size.schedulers)]
-            await eventually(lambda: self._started == size.schedulers, seconds=300)
+            await eventually(lambda: self._started == size.schedulers, seconds=900)
             # The members' pacing of the polls needs time to settle.
             await asyncio.sleep(size.seconds / 8)
             self._polls = 0
@@ -127,8 +164,11 @@ class Sleepers:
     async def _schedule(self, number: int) -> None:
         with contextlib.ExitStack() as stack:
             async with self._starting:
-                session = Session(await dial(self._members[number % 3], PING_SECONDS))
-                stack.callback(session.abort)
+                member = self._members[number % 3]
+                session: Session | Http = Http(member)
+                if self._transport == "session":
+                    session = Session(await dial(member))
+                    stack.callback(session.abort)
                 job = weekday_job(number)
                 plan = await ask(session, "plan", first_plan(job))
                 await ask(session, "register_job", job)
@@ -197,8 +237,11 @@ async def measure_bursts(leader: Member, size: Size) -> dict[str, float]:
     return {kind: statistics.median(times) for kind, times in delays.items()}
 
 
-def test_sleeping_schedulers_are_cheap(stack: contextlib.ExitStack, size: Size) -> None:
-    cores = asyncio.run(Sleepers(Managed(stack)).measure(size))
+@pytest.mark.parametrize("transport", ["session", "http"])
+def test_sleeping_schedulers_are_cheap(
+    stack: contextlib.ExitStack, size: Size, transport: str
+) -> None:
+    cores = asyncio.run(Sleepers(Managed(stack), transport).measure(size))
     if size is FULL:
         assert cores <= 0.05
 
@@ -206,5 +249,4 @@ def test_sleeping_schedulers_are_cheap(stack: contextlib.ExitStack, size: Size) 
 def test_plans_delay_extends_as_plain_reads_do(stack: contextlib.ExitStack, size: Size) -> None:
     medians = asyncio.run(measure_bursts(Managed(stack).leader(), size))
     if size is FULL:
-        # The margin is for noise.
-        assert max(medians.values()) <= 1.5 * medians["get"]
+        assert max(medians["first plan"], medians["later plan"]) <= medians["get"]

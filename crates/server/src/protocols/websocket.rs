@@ -65,6 +65,10 @@ pub(super) trait Protocol: Send + 'static {
     fn is_idle(&self) -> bool;
     /// Handles a message. The loop itself answers pings and close frames.
     fn on_message(&mut self, message: Message<'_>, cx: &mut Context<'_>, now: Instant);
+    /// As how many frames the latest message counts in this poll.
+    fn take_message_cost(&mut self) -> usize {
+        1
+    }
     /// Closes the socket after an invalid frame.
     fn on_invalid_frame(&mut self, error: FrameError);
 }
@@ -214,7 +218,6 @@ fn handle_frames(
             }
         };
         used += length;
-        turn.frames += 1;
         turn.bytes += length;
         match message {
             Message::Ping(payload) => socket.send(Opcode::Pong, payload),
@@ -227,6 +230,7 @@ fn handle_frames(
         if !socket.is_closing() {
             protocol.on_message(message, cx, now);
         }
+        turn.frames += protocol.take_message_cost();
     }
     used
 }

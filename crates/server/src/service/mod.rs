@@ -29,6 +29,7 @@ mod legacy_spelling;
 mod monitoring;
 mod parse;
 mod peer_query;
+mod polls;
 mod prepare;
 mod registration;
 mod replies;
@@ -97,6 +98,7 @@ pub(crate) struct Service {
     legacy: LegacySpelling,
     scans: search::ScanThread,
     calendars: calendars::Calendars,
+    polls: polls::Polls,
     idle: idle_time::IdleTime,
     pub(crate) standbys: standbys::Standbys,
     cluster: u128,
@@ -135,6 +137,7 @@ impl Service {
             held: AtomicU64::new(0),
             scans: search::ScanThread::default(),
             calendars: calendars::Calendars::default(),
+            polls: polls::Polls::default(),
             idle: idle_time::IdleTime::default(),
             standbys: standbys::Standbys::default(),
             cluster,
@@ -160,7 +163,7 @@ impl Service {
 
     /// With `--dev`, and in a test server, schedulers poll more often.
     pub(crate) fn with_dev(mut self, is_dev: bool) -> Service {
-        self.calendars.is_dev = is_dev;
+        self.polls.is_dev = is_dev;
         self
     }
 

@@ -18,6 +18,7 @@
 mod call;
 mod claims_only;
 mod outbox;
+mod pings;
 mod registry;
 mod task;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Tracks open sessions, so that the server can send them go-away notices.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
@@ -24,6 +25,8 @@ impl Disconnect for Outbox {
 #[derive(Default)]
 pub(crate) struct Registry {
     sessions: Mutex<Sessions>,
+    /// The number of live sessions, for readers that must not take the lock.
+    count: AtomicUsize,
     emptied: Notify,
 }
 
@@ -36,7 +39,7 @@ struct Sessions {
 
 /// Removes a session from the registry when dropped.
 pub(in crate::protocols) struct SessionGuard {
-    registry: Arc<Registry>,
+    pub(super) registry: Arc<Registry>,
     number: u64,
 }
 
@@ -58,6 +61,7 @@ impl Registry {
             session.drain(going);
         }
         sessions.live.insert(number, (session, Arc::clone(caller)));
+        self.count.store(sessions.live.len(), Ordering::SeqCst);
         SessionGuard { registry: Arc::clone(self), number }
     }
 
@@ -88,7 +92,7 @@ impl Registry {
 
     /// The number of open sessions.
     pub(crate) fn count(&self) -> usize {
-        self.sessions().live.len()
+        self.count.load(Ordering::SeqCst)
     }
 
     /// Waits until all sessions have closed.
@@ -108,6 +112,7 @@ impl Drop for SessionGuard {
     fn drop(&mut self) {
         let mut sessions = self.registry.sessions();
         sessions.live.remove(&self.number);
+        self.registry.count.store(sessions.live.len(), Ordering::SeqCst);
         if sessions.live.is_empty() {
             self.registry.emptied.notify_waiters();
         }

@@ -14,7 +14,7 @@ use replica::Absence;
 
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
-use super::{SessionTimeouts, call, claims_only};
+use super::{SessionTimeouts, call, claims_only, pings};
 use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
 use crate::identity::{Caller, Source};
@@ -29,6 +29,9 @@ const RECONNECT_DELAY: Ttl = Ttl::from_millis(1_000);
 /// The suggested reconnect delay at a partitioned member. It is short because the client's leases
 /// are running out, but still spreads the reconnects.
 const RECONNECT_DELAY_SHORT: Ttl = Ttl::from_millis(100);
+
+/// A call with a task of its own costs about as much as this many plain calls.
+const TASK_COST_FRAMES: usize = 4;
 
 /// Maximum watch events per frame.
 const EVENTS_PER_FRAME: usize = 256;
@@ -54,7 +57,9 @@ pub(super) struct Session {
     has_valid_token: bool,
     /// Whether the client has sent a binary call, and so accepts binary replies.
     accepts_binary: bool,
-    _guard: SessionGuard,
+    /// Whether the latest frame has started a task.
+    has_spawned: bool,
+    guard: SessionGuard,
     _permit: Option<Arc<Permit>>,
 }
 
@@ -100,7 +105,8 @@ impl Session {
         }
         Session {
             socket,
-            _guard: guard,
+            guard,
+            has_spawned: false,
             caller,
             outbox,
             service: Arc::clone(&protocols.service),
@@ -114,7 +120,9 @@ impl Session {
     }
 
     fn next_ping(&self) -> Option<Instant> {
-        (!self.pinged && !self.socket.is_closing()).then(|| self.socket.last_activity + self.times.ping_every)
+        let due =
+            || pings::due(self.socket.last_activity, self.times.ping_every, self.guard.registry.count());
+        (!self.pinged && !self.socket.is_closing()).then(due)
     }
 
     fn answer_overdue(&mut self, now: Instant) {
@@ -216,6 +224,7 @@ impl Session {
     }
 
     fn begin(&mut self, frame: ClientFrame, now: Instant) {
+        self.has_spawned = Service::needs_task(&frame.call);
         if let Some(reply) = call::begin(&self.service, &self.caller, &self.outbox, frame, now, &mut self.due)
         {
             self.send(&reply);
@@ -343,6 +352,10 @@ impl Protocol for Session {
             Message::Binary(bytes) => self.on_binary(&bytes, now),
             _ => {}
         }
+    }
+
+    fn take_message_cost(&mut self) -> usize {
+        if std::mem::take(&mut self.has_spawned) { TASK_COST_FRAMES } else { 1 }
     }
 
     fn on_invalid_frame(&mut self, error: FrameError) {

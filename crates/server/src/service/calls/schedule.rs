@@ -6,13 +6,14 @@ use api::calls::{GetPlan, Plan, StartVerdict};
 use api::wire::{Code, Problem};
 use futures_util::future::join_all;
 use lease::{EndReason, Key, MARKER_INFIX, Name, SCHEDULES_SINCE, Table};
+use replica::shares::Resource;
 
 use crate::identity::{CallPermit, Caller, Operation, Scope};
 use crate::os::clock::wall_millis;
 use crate::schedule::{JobState, SKEW_MAX_MS, cluster_time, may_start, plan, wrong_clock};
 use crate::service::peer_query::{PeerQuery, admit};
 use crate::service::replies::refusals::version_too_low;
-use crate::service::{Service, parse};
+use crate::service::{Service, parse, rights};
 
 /// What a list needs to know of a job.
 pub(super) fn state_in(table: &Table, key: &Key) -> JobState {
@@ -30,6 +31,9 @@ impl Service {
         caller: &Caller,
         mut request: GetPlan,
     ) -> Result<Plan, Problem> {
+        let queued = caller.take(Resource::Waits).map_err(rights::exhausted)?;
+        let _turn = self.polls.turn().await;
+        drop(queued);
         let (key, _permit) = self.admit_runner(caller, &request)?;
         let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
         self.read_barrier_at(SCHEDULES_SINCE).await?;
@@ -43,9 +47,10 @@ impl Service {
         }
         let latest = schedule.until(request.now_ms).next().map(|it| it.key);
         let state = self.job_state(&key, latest.as_deref());
-        let plan = plan(&schedule, &request, &state.at(clock_ms), self.poll_ms())?;
+        let sleep_ms = self.polls.sleep_ms(Instant::now(), clock_ms);
+        let plan = plan(&schedule, &request, &state.at(clock_ms), sleep_ms)?;
         if plan.step.due.is_none() {
-            self.calendars.count_poll(Instant::now());
+            self.polls.count(Instant::now());
         }
         Ok(plan)
     }
@@ -108,7 +113,7 @@ impl Service {
 
     /// How long schedulers sleep now.
     pub(super) fn poll_ms(&self) -> u64 {
-        self.calendars.poll_ms(Instant::now())
+        self.polls.interval_ms(Instant::now())
     }
 
     /// Whether any member agrees with a caller's clock. One member with a wrong clock must stop no job.
