@@ -7,7 +7,6 @@ The wall clock only names an occurrence. It decides nothing about leases.
 """
 
 import re
-import shlex
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -153,8 +152,6 @@ class Occurrence:
 
     def how_to_repeat(self, is_marked: bool) -> str:
         """Advice for an error message. `is_marked` is true if the marker may have its cooldown."""
-        if self.schedule and not is_marked:
-            command = shlex.join(["tenure", "jobs", self.name, "--run", self.key])
-            return f"To repeat this occurrence, run `{command}`"
         revoke = f"revoke {self.marker!r} with `now`, and " if is_marked else ""
-        return f"To repeat this occurrence, {revoke}call once_for({self.name!r}, {self.key!r})"
+        advice = f"To repeat this occurrence, {revoke}call once_for({self.name!r}, {self.key!r})"
+        return f"{advice}, or use `tenure jobs --run`" if self.schedule else advice

@@ -1,6 +1,6 @@
 """Measures what schedulers cost three members with TLS.
 
-With `--measure`, this takes a quarter of an hour, and needs an optimized binary and a quiet machine.
+With `--measure`, this takes ten minutes, and needs an optimized binary and a quiet machine.
 Without it, a small run only shows that the measurement works. The schedulers are simulated: each
 has a job of its own, and either a session, as in Rust and Python, or a new connection for each
 poll, as in Go and Node.

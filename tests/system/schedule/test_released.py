@@ -135,9 +135,9 @@ def test_scheduler_outlasts_a_full_namespace_without_spinning(
         assert job.states() == ["succeeded"]
 
 
-@overlap(4)
+@overlap(9)
 @pytest.mark.slow
-@pytest.mark.parametrize("program", RELEASED)
+@pytest.mark.parametrize("program", [*RELEASED, *PROGRAMS])
 def test_revoked_run_does_not_start_again(
     programs: Programs, cluster: Tenure, program: str
 ) -> None:

@@ -24,8 +24,9 @@ pub(super) fn command(line: &str) -> Vec<OsString> {
 /// It is no refusal, because a line can change the syntax as it runs, with `shopt -s extglob`.
 pub(super) fn check_syntax(argv: &[OsString]) {
     let check = Command::new(&argv[0]).arg("-n").args(&argv[1..]).env_remove("BASH_ENV").output();
-    if check.is_ok_and(|output| !output.status.success()) {
-        say("warning: the line after -c has a syntax error, so its runs will fail; try it with `sh -n -c`");
+    if let Some(output) = check.ok().filter(|output| !output.status.success()) {
+        let cause = input::message::clean(String::from_utf8_lossy(&output.stderr).trim());
+        say(format!("warning: the line after -c has a syntax error, so its runs will fail: {cause}"));
     }
 }
 

@@ -19,7 +19,8 @@ const POLL_STEP_MS: u64 = 2_000;
 /// A fleet's schedulers all wake on the hour. They must leave room for other reads.
 const IN_PROGRESS_MAX: usize = lease::READS_MAX / 4;
 /// After this time in the queue, a plan competes with other reads, where each application has a reserve.
-const QUEUED_MAX: Duration = Duration::from_secs(3);
+/// Clients give up a member after 2 s.
+const QUEUED_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) struct Polls {
     in_progress: Semaphore,

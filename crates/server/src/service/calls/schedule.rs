@@ -31,9 +31,12 @@ impl Service {
         caller: &Caller,
         mut request: GetPlan,
     ) -> Result<Plan, Problem> {
+        let arrived = Instant::now();
         let queued = caller.take(Resource::Waits).map_err(rights::exhausted)?;
         let _turn = self.polls.turn().await;
         drop(queued);
+        // Otherwise the caller would sleep that much beyond its scheduled time.
+        request.now_ms = request.now_ms.saturating_add(arrived.elapsed().as_millis() as u64);
         let (key, _permit) = self.admit_runner(caller, &request)?;
         let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
         self.read_barrier_at(SCHEDULES_SINCE).await?;
