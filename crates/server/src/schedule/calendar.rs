@@ -225,11 +225,21 @@ impl Schedule {
             return Some(7 * DAY_MS);
         }
         let days = [local.date().yesterday().ok()?, local.date(), local.date().tomorrow().ok()?];
+        let has_quarter = || (0..15).any(|it| self.has_minute(local.minute() / 15 * 15 + it));
         Some(match days.map(|day| self.has_day(day)) {
             [false, false, false] => 20 * HOUR_MS,
-            [_, true, _] if self.has_hour(local.hour()) => MINUTE_MS,
+            [_, true, _] if self.has_hour(local.hour()) && has_quarter() => MINUTE_MS,
+            _ if self.is_empty_hour(at - at % HOUR_MS)? => HOUR_MS,
             _ => QUARTER_MS,
         })
+    }
+
+    /// Whether the hour from `start` has neither a matching local hour nor a change of the clocks.
+    fn is_empty_hour(&self, start: u64) -> Option<bool> {
+        let first = self.zone.to_datetime(instant(start)?);
+        let last = self.zone.to_datetime(instant(start + HOUR_MS - MINUTE_MS)?);
+        let is_steady = last.duration_since(first) == SignedDuration::from_mins(59);
+        Some(is_steady && !self.has_hour(first.hour()) && !self.has_hour(last.hour()))
     }
 
     /// The occurrence at a whole minute. This defines the keys.

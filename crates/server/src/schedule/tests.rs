@@ -22,12 +22,14 @@ fn both_searches_find_what_a_walk_finds() {
         ("Europe/London", "2027-03-26"),
         ("Europe/London", "2027-10-29"),
         ("Australia/Lord_Howe", "2027-04-02"),
+        ("Australia/Lord_Howe", "2027-10-01"),
+        ("America/St_Johns", "2027-03-12"),
         ("Pacific/Chatham", "2027-09-24"),
         ("America/Santiago", "2027-09-02"),
         ("America/Nuuk", "2027-03-25"),
     ];
     for (zone, day) in changes {
-        for cron in ["*/20 * * * *", "7,50 0-3 * * *", "30 23 * * sat", "0 0 * * 7"] {
+        for cron in ["*/20 * * * *", "7,50 0-3 * * *", "30 23 * * sat", "0 0 * * 7", "14,46 2 * * *"] {
             let schedule = Schedule::parse(cron, zone).unwrap();
             let start = ms(&format!("{day}T00:00"));
             let end = start + 5 * DAY_MS;
