@@ -5,7 +5,7 @@ mod cases;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cases::{Case, REVOKE, cases, may};
+use cases::{cases, may};
 use serde_json::{Value, json};
 use support::answer;
 use support::guarded::Guarded;

@@ -13,7 +13,7 @@ pub(super) struct Case {
 }
 
 /// A Juju-style revoke, in a namespace that no test principal is restricted to.
-pub(super) const REVOKE: &str = "POST /leases/revoke?model=8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11&lease=mysql";
+const REVOKE: &str = "POST /leases/revoke?model=8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11&lease=mysql";
 
 /// Every operation on every scope.
 pub(super) fn cases() -> Vec<Case> {
