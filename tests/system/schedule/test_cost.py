@@ -11,9 +11,11 @@ import asyncio.sslproto
 import contextlib
 import json
 import resource
+import ssl
 import statistics
 import time
 from collections import Counter, defaultdict
+from http.client import HTTPConnection
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
@@ -74,16 +76,34 @@ class Socket(ClientConnection):
             self.send_data()
 
 
-class Http(NamedTuple):
-    member: Member
+class Http:
+    """Opens a connection for each call, and resumes the TLS session, as Go and Node do."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._ticket: ssl.SSLSession | None = None
 
     async def call(self, name: str, fields: Json) -> Any:
         query = urlencode(fields | {"repeat": "true"})
-        register = ("POST", "/v1/jobs/register", fields)
+        register = ("POST", "/v1/jobs/register", json.dumps(fields))
         request = ("GET", f"/v1/jobs/plan?{query}", None) if name == "plan" else register
-        status, body = await asyncio.to_thread(self.member.http, *request)
-        assert 200 <= status < 300, body
-        return body
+        return await asyncio.to_thread(self._send, *request)
+
+    def _send(self, method: str, path: str, body: str | None) -> Any:
+        member = self._member
+        assert member.tls
+        headers = {"authorization": f"Bearer {member.token}", "content-type": "application/json"}
+        with contextlib.closing(HTTPConnection(member.address, timeout=WAIT_SECONDS_MAX)) as http:
+            http.connect()
+            tls = member.tls.wrap_socket(http.sock, server_hostname=http.host, session=self._ticket)
+            http.sock = tls
+            assert tls.session_reused or not self._ticket
+            http.request(method, path, body, headers)
+            response = http.getresponse()
+            text = response.read()
+            self._ticket = tls.session
+        assert response.status < 300, text
+        return json.loads(text or "null")
 
 
 def dial(member: Member) -> connect:
