@@ -65,9 +65,9 @@ pub(super) trait Protocol: Send + 'static {
     fn is_idle(&self) -> bool;
     /// Handles a message. The loop itself answers pings and close frames.
     fn on_message(&mut self, message: Message<'_>, cx: &mut Context<'_>, now: Instant);
-    /// As how many frames the latest message counts in this poll.
-    fn take_message_cost(&mut self) -> usize {
-        1
+    /// Whether the connection must yield to others after the latest message.
+    fn take_yield(&mut self) -> bool {
+        false
     }
     /// Closes the socket after an invalid frame.
     fn on_invalid_frame(&mut self, error: FrameError);
@@ -230,7 +230,7 @@ fn handle_frames(
         if !socket.is_closing() {
             protocol.on_message(message, cx, now);
         }
-        turn.frames += protocol.take_message_cost();
+        turn.frames += if protocol.take_yield() { FRAMES_PER_POLL } else { 1 };
     }
     used
 }

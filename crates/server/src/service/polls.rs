@@ -17,7 +17,7 @@ const POLL_SPACING: Duration = Duration::from_millis(100);
 /// Longer sleeps end at a multiple of this, so that the polls share one round to the leader.
 const POLL_STEP_MS: u64 = 2_000;
 /// A fleet's schedulers all wake on the hour. They must leave room for other reads.
-const IN_PROGRESS_MAX: usize = lease::READS_MAX / 4;
+const IN_PROGRESS_MAX: usize = lease::READS_MAX / 8;
 /// After this time in the queue, a plan competes with other reads, where each application has a reserve.
 /// Clients give up a member after 2 s.
 const QUEUED_MAX: Duration = Duration::from_millis(1_500);

@@ -30,9 +30,6 @@ const RECONNECT_DELAY: Ttl = Ttl::from_millis(1_000);
 /// are running out, but still spreads the reconnects.
 const RECONNECT_DELAY_SHORT: Ttl = Ttl::from_millis(100);
 
-/// A call with a task of its own costs about as much as this many plain calls.
-const TASK_COST_FRAMES: usize = 4;
-
 /// Maximum watch events per frame.
 const EVENTS_PER_FRAME: usize = 256;
 
@@ -354,8 +351,9 @@ impl Protocol for Session {
         }
     }
 
-    fn take_message_cost(&mut self) -> usize {
-        if std::mem::take(&mut self.has_spawned) { TASK_COST_FRAMES } else { 1 }
+    fn take_yield(&mut self) -> bool {
+        // A task costs several times as much as a plain call, and is ahead of other sessions' extends.
+        std::mem::take(&mut self.has_spawned)
     }
 
     fn on_invalid_frame(&mut self, error: FrameError) {
