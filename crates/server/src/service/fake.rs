@@ -147,7 +147,7 @@ fn reading(table: &Table) -> Reading {
 }
 
 impl Backend for Fake {
-    fn was_revoked(&self, _: lease::Token) -> bool {
+    fn was_revoked(&self, _: Token) -> bool {
         false
     }
 
