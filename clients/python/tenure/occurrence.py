@@ -154,4 +154,6 @@ class Occurrence:
         """Advice for an error message. `is_marked` is true if the marker may have its cooldown."""
         revoke = f"revoke {self.marker!r} with `now`, and " if is_marked else ""
         advice = f"To repeat this occurrence, {revoke}call once_for({self.name!r}, {self.key!r})"
-        return f"{advice}, or use `tenure jobs --run`" if self.schedule else advice
+        if self.schedule and not is_marked:
+            advice += ", or use `tenure jobs NAME --run KEY`"
+        return advice

@@ -21,12 +21,12 @@ pub(super) fn command(line: &str) -> Vec<OsString> {
 }
 
 /// Warns of a syntax error in the result of [`command`], which a scheduler would otherwise find at night.
-/// It is no refusal, because a line can change the syntax as it runs, with `shopt -s extglob`.
+/// This only warns, because a line can change the syntax as it runs, with `shopt -s extglob`.
 pub(super) fn check_syntax(argv: &[OsString]) {
     let check = Command::new(&argv[0]).arg("-n").args(&argv[1..]).env_remove("BASH_ENV").output();
     if let Some(output) = check.ok().filter(|output| !output.status.success()) {
         let cause = input::message::clean(String::from_utf8_lossy(&output.stderr).trim());
-        say(format!("warning: the line after -c has a syntax error, so its runs will fail: {cause}"));
+        say(format!("warning: the line after -c has a syntax error, so its runs may fail: {cause}"));
     }
 }
 

@@ -126,7 +126,7 @@ impl Schedule {
         (first..=last).step_by(MINUTE_MS as usize).filter_map(|at| self.at(at)).find(|it| it.key == key)
     }
 
-    /// The cooldown of the marker of the occurrence at this time, if its namespace allows it.
+    /// How long the occurrence at `at` counts as done, before its namespace's limit applies.
     pub fn remember_ms(&self, at: u64, catch_up_ms: Option<u64>) -> u64 {
         let gap = self.after(at).next().map_or(0, |next| next.scheduled_at_ms - at);
         (10 * gap).max(REMEMBER_MIN_MS).max(catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS).saturating_add(gap))

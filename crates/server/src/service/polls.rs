@@ -19,7 +19,7 @@ const POLL_STEP_MS: u64 = 2_000;
 /// A fleet's schedulers all wake on the hour. They must leave room for other reads.
 const IN_PROGRESS_MAX: usize = lease::READS_MAX / 8;
 /// After this time in the queue, a plan competes with other reads, where each application has a reserve.
-/// Clients give up a member after 2 s.
+/// It is shorter than the 2 s after which a client tries another member.
 const QUEUED_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) struct Polls {

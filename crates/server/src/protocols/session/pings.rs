@@ -7,7 +7,7 @@
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-/// The most sessions in an average group. A larger one would delay extends.
+/// An average group has up to about this many sessions. A larger one would delay extends.
 const GROUP_MAX: usize = 128;
 /// The fewest groups in one interval. A ping is early by one to two such parts of the interval.
 const GROUPS_MIN: usize = 32;
