@@ -1,36 +1,21 @@
-"""Measures a lock and its release through each of Tenure's libraries, beside the usual library for
-etcd or Redis in that language. Prints the medians of alternating rounds as a Markdown table.
-
-    cargo build --profile optimized       # or set TENURE_BIN
-    tests/system/locks/run --languages go --cases one shared --at leader
-
-languages   `sync` and `asyncio` are Python's. `command` is `tenure run NAME -- true`.
-            `java` uses TLS. It runs only if named, because each warm-up takes minutes.
-cases       `one` client; eight clients on a `shared` name, or on their `own` names; one client
-            on a `pool` of three slots, except in Java; one Java client with 32 `threads` on
-            their own names. Each client is a process.
-servers     Three members of Tenure or etcd, or one Redis. They sync every write in TMPDIR.
-            Uses etcd and etcdctl 3.5 from PATH, or else fetches Debian 13's.
-            The redis-server in PATH may be Valkey.
-columns     Latency, log entries and CPU time are those of one cycle. The servers' CPU time is
-            the sum of all members. `ratio` is Tenure's rate divided by the peer's.
-
-Tenure runs alone for a pool. Redis has no members, so it is left out when a round trip is added.
-"""
+"""Runs the benchmark and prints its table. options.py describes it."""
 
 import argparse
 import contextlib
 import itertools
 import os
+import subprocess
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from statistics import median
 
-from rig import PROXIES, TENURE_BIN, run
+from rig import PROXIES, ROOT, TENURE_BIN, run
 
-from .rounds import CASES, Case, Load, Round
-from .servers import SYSTEMS, Placement
-from .workers import LANGUAGES, Language
+from .options import parse_options
+from .rounds import CASES, Load, Round
+from .servers import PEERS, Placement, start_tenure
+from .workers import LANGUAGES, Case, Language
 
 WARM_UP_SECONDS = 1
 #: Each column's decimal places and value.
@@ -42,69 +27,80 @@ COLUMNS: dict[str, tuple[int, Callable[[Round], float]]] = {
     "client CPU us": (0, lambda each: each.client_cpu * 1e6 / each.count()),
     "server CPU us": (0, lambda each: each.server_cpu * 1e6 / each.count()),
 }
-HEADINGS = ["language, case, at, round trip".ljust(32), "library".ljust(17), *COLUMNS, "ratio"]
+HEADINGS = [
+    "language, case, at, round trip".ljust(32),
+    "library".ljust(17),
+    *COLUMNS,
+    "round trips",
+    "ratio",
+]
 
 
-def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        "tests/system/locks/run", description=__doc__, formatter_class=argparse.RawTextHelpFormatter
-    )
-    selections = {"--languages": [*LANGUAGES], "--cases": [*CASES], "--at": ["leader", "follower"]}
-    for flag, choices in selections.items():
-        parser.add_argument(flag, nargs="+", choices=choices, default=choices, help="default: all")
-    parser.add_argument(
-        "--round-trips",
-        nargs="+",
-        type=int,
-        default=[0, 10],
-        help="ms between members; default: 0 10",
-    )
-    parser.set_defaults(languages=[name for name, each in LANGUAGES.items() if not each.warm_up])
-    parser.add_argument("--members", type=int, choices=[1, 3], default=3, help="default: 3")
-    parser.add_argument("--warm-up", type=int, help="cycles of each client; default: 60000 in Java")
-    parser.add_argument("--rounds", type=int, default=5, help="default: 5")
-    parser.add_argument("--seconds", type=float, default=3, help="of each round; default: 3")
-    options = parser.parse_args()
-    if options.rounds <= 0 or options.seconds <= 0 or min(options.round_trips) < 0:
-        parser.error("--rounds and --seconds must be above 0, and --round-trips at least 0")
-    if not os.path.exists(TENURE_BIN):
-        parser.error(f"{TENURE_BIN} is missing: run `cargo build --profile optimized`")
-    return options
+def choose_peers(
+    language: Language, case: Case, placement: Placement, named: list[str] | None
+) -> list[str]:
+    if case.slots or (placement.tls and not language.uses_tls):
+        return []
+    if named:
+        wanted = set(named)
+    elif placement.members == 3 and "redlock" in language.peers:
+        wanted = {"etcd", "redlock", "waitaof"}
+    else:
+        wanted = {"etcd", "valkey"}
+    if placement.round_trip:
+        wanted &= {"etcd"}
+    if len(set(case.names)) < len(case.names):
+        wanted -= {"waitaof"}
+    return [peer for peer in language.peers if peer in wanted]
 
 
 def measure(
     language: Language, case: Case, placement: Placement, options: argparse.Namespace
 ) -> dict[str, list[Round]]:
-    """Returns each system's rounds. The servers are new, so that no case affects the next."""
-    is_alone = case.slots or (placement.round_trip and language.peer == "redis")
-    systems = ["tenure"] if is_alone else ["tenure", language.peer]
-    rounds: dict[str, list[Round]] = {system: [] for system in systems}
+    """Returns each row's rounds. The servers are new, so that no case affects the next."""
     warm_up = language.warm_up if options.warm_up is None else options.warm_up
     with contextlib.ExitStack() as stack:
-        loads = {}
-        for system in systems:
-            loads[system] = Load(stack, language, SYSTEMS[system](stack, placement), case)
-            cycles = loads[system].run_round(WARM_UP_SECONDS).count()
+        add_idle_processes(stack, options.processes)
+        loads = {"Tenure": Load(stack, language, start_tenure(stack, placement), case)}
+        for path in options.baseline:
+            client = replace(language, checkout=path.absolute()) if path.is_dir() else language
+            program = TENURE_BIN if path.is_dir() else str(path.absolute())
+            loads[str(path)] = Load(stack, client, start_tenure(stack, placement, program), case)
+        for peer in choose_peers(language, case, placement, options.peers):
+            loads[language.peers[peer]] = Load(stack, language, PEERS[peer](stack, placement), case)
+
+        for load in loads.values():
+            cycles = load.run_round(min(WARM_UP_SECONDS, options.seconds)).count()
             while cycles < warm_up * len(case.names):
-                cycles += loads[system].run_round(WARM_UP_SECONDS).count()
+                cycles += load.run_round(WARM_UP_SECONDS).count()
+        rows: dict[str, list[Round]] = {library: [] for library in loads}
         for _ in range(options.rounds):
-            for system in systems:
-                rounds[system].append(loads[system].run_round(options.seconds))
-    return rounds
+            for library, load in loads.items():
+                rows[library].append(load.run_round(options.seconds))
+    return rows
 
 
-def report(label: str, language: Language, rounds: dict[str, list[Round]]) -> None:
-    def cells(system: str) -> list[str]:
-        return [
-            f"{median(map(value, rounds[system])):.{places}f}" for places, value in COLUMNS.values()
-        ]
+def add_idle_processes(stack: contextlib.ExitStack, count: int) -> None:
+    """They read one pipe, so they end even if the benchmark is killed."""
+    reader, writer = os.pipe()
+    try:
+        for _ in range(count):
+            stack.enter_context(subprocess.Popen(["cat"], stdin=reader))
+    finally:
+        os.close(reader)
+        stack.callback(os.close, writer)
 
-    if language.peer in rounds:
-        ours, theirs = (median(map(Round.rate, rounds[each])) for each in ("tenure", language.peer))
-        print_row(label, "Tenure", *cells("tenure"), f"{ours / theirs:.2f}")
-        print_row("", language.library, *cells(language.peer), "")
-    else:
-        print_row(label, "Tenure", *cells("tenure"), "")
+
+def report(label: str, round_trip: float, rows: dict[str, list[Round]]) -> None:
+    our_rate = median(map(Round.rate, rows["Tenure"]))
+    for library, rounds in rows.items():
+        cells = [f"{median(map(value, rounds)):.{places}f}" for places, value in COLUMNS.values()]
+        latency = median(map(Round.mean_latency, rounds))
+        cells.append(f"{latency / round_trip:.2f}" if round_trip else "")
+        if library == "Tenure":
+            print_row(label, library, *cells, "")
+        else:
+            print_row("", library, *cells, f"{our_rate / median(map(Round.rate, rounds)):.2f}")
 
 
 def print_row(*cells: str) -> None:
@@ -112,30 +108,38 @@ def print_row(*cells: str) -> None:
     print("|", " | ".join(padded), "|", flush=True)
 
 
-def main() -> None:
-    options = parse_options()
+def prepare(options: argparse.Namespace) -> None:
+    checkouts = [path.absolute() for path in options.baseline if path.is_dir()]
     os.environ.update(PROXIES)
     for name in options.languages:
         print(f"preparing {name}", file=sys.stderr)
-        LANGUAGES[name].prepare()
+        for checkout in (*checkouts, ROOT):
+            replace(LANGUAGES[name], checkout=checkout).prepare(builds=not options.no_build)
     for variable in PROXIES:
         del os.environ[variable]
-    programs = {"etcd": "etcd", "redis": "redis-server"}
-    for program in sorted({TENURE_BIN, *(programs[LANGUAGES[n].peer] for n in options.languages)}):
+    peers = {peer for name in options.languages for peer in LANGUAGES[name].peers}
+    programs = {"etcd" if peer == "etcd" else "valkey-server" for peer in peers}
+    for program in (TENURE_BIN, *sorted(programs)):
         print(f"{program}: {run(program, '--version').splitlines()[0]}", file=sys.stderr)
 
+
+def main() -> None:
+    options = parse_options()
+    prepare(options)
     print_row(*HEADINGS)
     print_row(*("-" * len(heading) for heading in HEADINGS))
     rows = itertools.product(options.languages, options.cases, options.at, options.round_trips)
-    for name, case, at, milliseconds in rows:
+    for name, case_name, at, milliseconds in rows:
         language = LANGUAGES[name]
-        if not CASES[case].fits(language):
+        case = CASES[case_name]
+        if not case.fits(language):
             continue
-        placement = Placement(
-            at == "leader", milliseconds / 1e3, options.members, language.uses_tls
-        )
-        rounds = measure(language, CASES[case], placement, options)
-        report(f"{name}, {case}, {at}, {milliseconds} ms", language, rounds)
+        if case.threads > 1:
+            case = replace(case, threads=options.workers or case.threads, sessions=options.sessions)
+        tls = options.tls or language.uses_tls
+        placement = Placement(at, milliseconds / 1e3, options.members, tls)
+        rounds = measure(language, case, placement, options)
+        report(f"{name}, {case_name}, {at}, {milliseconds} ms", placement.round_trip, rounds)
 
 
 if __name__ == "__main__":

@@ -4,27 +4,12 @@ import contextlib
 import itertools
 import math
 import time
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 import psutil
 
 from .servers import Servers
-from .workers import Cycle, Language, Worker
-
-
-@dataclass(frozen=True)
-class Case:
-    #: The name that each client locks.
-    names: Sequence[str]
-    slots: int = 0
-    threads: int = 1
-
-    def fits(self, language: Language) -> bool:
-        if self.slots:
-            return language.has_pools
-        return self.threads == 1 or language.has_threads
-
+from .workers import Case, Cycle, Language, Worker
 
 CASES = {
     "one": Case(["lock"]),
@@ -32,6 +17,7 @@ CASES = {
     "own": Case([f"lock-{n}" for n in range(8)]),
     "pool": Case(["pool"], slots=3),
     "threads": Case(["lock"], threads=32),
+    "busy": Case(["lock"], threads=8, is_busy=True),
 }
 
 
@@ -53,6 +39,9 @@ class Round:
         first_stop = min(cycles[-1].end for cycles in self.cycles)
         return sum(cycle.end <= first_stop for cycle in itertools.chain(*self.cycles)) / first_stop
 
+    def mean_latency(self) -> float:
+        return sum(cycles[-1].end for cycles in self.cycles) / self.count()
+
     def latency(self, quantile: float) -> float:
         """The duration of a whole cycle, including the wait for the lock."""
         durations: list[float] = []
@@ -69,10 +58,7 @@ class Load:
         self, stack: contextlib.ExitStack, language: Language, servers: Servers, case: Case
     ) -> None:
         self._servers = servers
-        self._workers = [
-            Worker(stack, language, servers, name, case.slots, threads=case.threads)
-            for name in case.names
-        ]
+        self._workers = [Worker(stack, language, servers, name, case) for name in case.names]
         self._cpu_of_worker = cpu_of_children if language.spawns else cpu_of
 
     def run_round(self, seconds: float) -> Round:

@@ -1,50 +1,65 @@
 """The servers of each system, and their counters. All of them sync every write to the disk."""
 
 import contextlib
+import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-import redis
-from rig import Cluster, Member, Process, Tenure, reserve_address, start_server
-from rig.environment import run_tenure
-from rig.process import new_folder
+from rig import (
+    TENURE_BIN,
+    Cluster,
+    Member,
+    Process,
+    Tenure,
+    new_folder,
+    reserve_address,
+    run_tenure,
+    until,
+)
 
 from ..etcd.clusters import Etcd, post
+from .valkey import Valkey
 
 
 @dataclass(frozen=True)
 class Placement:
-    """The member that the clients use, and the added seconds between members."""
+    """The members that the clients use, and the added seconds between members."""
 
-    at_leader: bool = True
+    #: "leader", "follower" or "all".
+    at: str = "leader"
     round_trip: float = 0
     members: int = 3
-    #: Only for Tenure and Redis.
+    #: Only for Tenure and a single Valkey.
     tls: bool = False
 
-    def choose(self, cluster: Cluster) -> Member:
-        return cluster.leader() if self.at_leader else cluster.follower()
+    def choose(self, cluster: Cluster) -> list[Member]:
+        if self.at == "all":
+            return cluster.members
+        return [cluster.leader() if self.at == "leader" else cluster.follower()]
 
 
 @dataclass(frozen=True)
 class Servers:
     system: str
-    #: The clients' only endpoint.
-    address: str
+    #: The clients' endpoints.
+    addresses: Sequence[str]
     processes: Sequence[Process]
     #: Counts the log entries so far. Fails if the leader has changed.
     count_entries: Callable[[], int]
-    #: What the clients need for TLS.
+    #: The clients' environment.
     variables: Mapping[str, str] = field(default_factory=dict)
 
 
-def start_tenure(stack: contextlib.ExitStack, placement: Placement) -> Servers:
+def start_tenure(
+    stack: contextlib.ExitStack, placement: Placement, program: str = TENURE_BIN
+) -> Servers:
     cluster = Tenure(
         stack,
         placement.members,
         secure=placement.tls,
         on_disk=True,
         round_trip=placement.round_trip,
+        program=[program],
     )
     leader = cluster.leader()
 
@@ -53,11 +68,19 @@ def start_tenure(stack: contextlib.ExitStack, placement: Placement) -> Servers:
         metrics = leader.ask("/metrics")
         return int(metrics.partition("\ntenure_raft_last_index ")[2].split()[0])
 
-    member = placement.choose(cluster)
+    urls = [member.url.removeprefix("http://") for member in placement.choose(cluster)]
+    variables = {"TENURE_BIN": program}
     if placement.tls:
-        variables = {"TENURE_CA": str(cluster.ca), "TENURE_TOKEN_FILE": str(cluster.token_file)}
-        return Servers("tenure", member.url, cluster.members, count_entries, variables)
-    return Servers("tenure", member.address, cluster.members, count_entries)
+        token = cluster.new_token("worker", "operator", "default")
+        file = cluster.folder / "access.json"
+        file.touch(0o600)
+        file.write_text(
+            json.dumps({"endpoints": urls, "ca": cluster.ca.read_text(), "token": token})
+        )
+        variables["TENURE_ACCESS_FILE"] = str(file)
+    else:
+        variables["TENURE_ENDPOINTS"] = ",".join(urls)
+    return Servers("tenure", urls, cluster.members, count_entries, variables)
 
 
 def start_etcd(stack: contextlib.ExitStack, placement: Placement) -> Servers:
@@ -68,29 +91,54 @@ def start_etcd(stack: contextlib.ExitStack, placement: Placement) -> Servers:
         assert leader.is_leader(), "etcd's leader has changed"
         return int(post(leader, "/v3/maintenance/status", {})["raftIndex"])
 
-    return Servers("etcd", placement.choose(cluster).etcd_address, cluster.members, count_entries)
+    addresses = [member.etcd_address for member in placement.choose(cluster)]
+    return Servers("etcd", addresses, cluster.members, count_entries)
 
 
-def start_redis(stack: contextlib.ExitStack, placement: Placement) -> Servers:
+def start_valkey(stack: contextlib.ExitStack, placement: Placement) -> Servers:
+    if not placement.tls:
+        server = Valkey(stack)
+        return Servers("valkey", [server.address], [server.process], server.count_writes)
+    # Valkey gets the same kind of certificate as Tenure. The plain port serves the counter.
     address = reserve_address(stack)
     host, port = address.split(":")
-    command = ["redis-server", "--bind", host, "--port", port]
-    command += ["--appendonly", "yes", "--appendfsync", "always", "--save", ""]
-    variables = {}
-    if placement.tls:
-        # Redis gets the same kind of certificate as Tenure. The plain port serves the counter.
-        folder = new_folder(stack) / "tls"
-        run_tenure("init", folder, f"--host={host}", cwd=folder.parent)
-        address = reserve_address(stack)
-        command += ["--tls-port", address.split(":")[1], "--tls-auth-clients", "no"]
-        command += ["--tls-cert-file", f"{folder}/node/server.crt"]
-        command += ["--tls-key-file", f"{folder}/node/server.key"]
-        variables["REDIS_CA"] = f"{folder}/ca/client.crt"
-    server = start_server(stack, command, lambda log: "Ready to accept" in log)
-    client = stack.enter_context(redis.Redis(host, int(port)))
+    folder = new_folder(stack) / "tls"
+    run_tenure("init", folder, f"--host={host}", cwd=folder.parent)
+    flags = ["--tls-port", port, "--tls-auth-clients", "no"]
+    flags += ["--tls-cert-file", f"{folder}/node/server.crt"]
+    flags += ["--tls-key-file", f"{folder}/node/server.key"]
+    server = Valkey(stack, *flags)
+    variables = {"REDIS_CA": f"{folder}/ca/client.crt"}
+    return Servers("valkey", [address], [server.process], server.count_writes, variables)
+
+
+def start_redlock(stack: contextlib.ExitStack, _: Placement) -> Servers:
+    servers = [Valkey(stack) for _ in range(3)]
     return Servers(
-        "redis", address, [server], lambda: client.info()["rdb_changes_since_last_save"], variables
+        "redlock",
+        [server.address for server in servers],
+        [server.process for server in servers],
+        lambda: min(server.count_writes() for server in servers),
     )
 
 
-SYSTEMS = {"tenure": start_tenure, "etcd": start_etcd, "redis": start_redis}
+def start_waitaof(stack: contextlib.ExitStack, _: Placement) -> Servers:
+    primary = Valkey(stack, "--repl-diskless-sync-delay", "0")
+    replicas = [Valkey(stack, "--replicaof", *primary.address.split(":")) for _ in range(2)]
+
+    def are_synced() -> bool:
+        primary.client.set("ready", 1)
+        return list(primary.client.waitaof(1, 2, 100)) == [1, 2]
+
+    until("both replicas to sync", are_synced)
+    processes = [server.process for server in (primary, *replicas)]
+    return Servers("waitaof", [primary.address], processes, primary.count_writes)
+
+
+PEERS: dict[str, Callable[[contextlib.ExitStack, Placement], Servers]] = {
+    "etcd": start_etcd,
+    "valkey": start_valkey,
+    "redlock": start_redlock,
+    "waitaof": start_waitaof,
+}
+SYSTEMS = {"tenure": start_tenure, **PEERS}

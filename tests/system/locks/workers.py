@@ -1,10 +1,15 @@
 """The workers. Each is a process with one client, which locks and unlocks without a pause.
 
-A worker runs as `PROGRAM SYSTEM ADDRESS NAME SLOTS`, where SLOTS is 0 for a lock. For each line of
-input, it runs cycles for that many seconds. Then it prints one line of JSON, with a pair for each
-cycle: the seconds from the start of the round to the end of the cycle, and the fencing token, or
-0 if there is none. It exits at any error. With the variable THREADS, that many threads share the
-client. Each has its own lock, and its own line of output.
+A worker runs as `PROGRAM SYSTEM ADDRESSES NAME SLOTS`, where SLOTS is 0 for a lock. Tenure's clients
+take their endpoints from the environment instead. For each line of input, a worker runs cycles for
+that many seconds. Then it prints one line of JSON, with a pair for each cycle: the seconds from the
+start of the round to the end of the cycle, and the fencing token, or 0 if there is none. It exits
+at any error. It also reads these variables:
+
+THREADS    That many threads or tasks share the client. Each has its own lock and line of output.
+SESSIONS   Rust spreads its tasks over that many clients.
+BUSY       Unless it is empty, one more Python thread computes during each round.
+CHECKOUT   Node.js loads Tenure's client from there.
 
 Each worker uses its library's waiting call and default ttl. Except for Redisson, the libraries for
 Redis have no default ttl, and get Tenure's 15 s.
@@ -16,7 +21,7 @@ import os
 import select
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -25,6 +30,7 @@ from rig import ROOT, WAIT_SECONDS_MAX, run
 
 from ..etcd.clusters import install_etcd
 from .servers import Servers
+from .valkey import install_valkey
 
 HERE = Path(__file__).resolve().parent
 BUILT = ROOT / "target/locks"
@@ -33,10 +39,9 @@ PYTHON = (sys.executable, f"{HERE}/python/worker.py")
 
 @dataclass(frozen=True)
 class Language:
-    #: The other system, and its library.
-    peer: str
-    library: str
-    #: `{system}` stands for the system's name.
+    #: The other systems, and the label of each one's row.
+    peers: Mapping[str, str]
+    #: `{system}` stands for the system's name, and `{checkout}` for the field below.
     program: Sequence[str]
     #: The command of ./tools that builds the program.
     build: str | None = None
@@ -44,27 +49,46 @@ class Language:
     spawns: bool = False
     has_pools: bool = True
     has_threads: bool = False
+    has_gil: bool = False
     uses_tls: bool = False
     #: The cycles that a worker needs until its code is compiled.
     warm_up: int = 0
+    #: The source of Tenure's client.
+    checkout: Path = ROOT
 
-    def prepare(self) -> None:
-        if self.peer == "etcd":
+    def prepare(self, *, builds: bool = True) -> None:
+        if "etcd" in self.peers:
             install_etcd()
-        if self.build:
-            run(HERE / "tools", self.build)
+        if "valkey" in self.peers:
+            install_valkey()
+        if self.build and builds:
+            run(HERE / "tools", self.build, self.checkout)
 
 
 LANGUAGES = {
-    "go": Language("etcd", "concurrency.Mutex", (f"{BUILT}/go-{{system}}",), build="go"),
-    "sync": Language("redis", "redis-py", (*PYTHON, "sync")),
-    "asyncio": Language("redis", "redis.asyncio", (*PYTHON, "asyncio")),
-    "node": Language("etcd", "etcd3", ("node", f"{HERE}/node/worker.mjs"), build="node"),
-    "rust": Language("redis", "rslock", (f"{BUILT}/rust/release/lock-worker",), build="rust"),
-    "command": Language("etcd", "etcdctl lock", (*PYTHON, "command"), spawns=True),
+    "go": Language(
+        {
+            "etcd": "concurrency.Mutex",
+            "valkey": "redsync",
+            "redlock": "redsync, Redlock",
+            "waitaof": "go-redis, WAITAOF",
+        },
+        ("{checkout}/target/locks/go-{system}",),
+        build="go",
+        has_threads=True,
+    ),
+    "sync": Language({"valkey": "redis-py"}, (*PYTHON, "sync"), has_threads=True, has_gil=True),
+    "asyncio": Language({"valkey": "redis.asyncio"}, (*PYTHON, "asyncio")),
+    "node": Language({"etcd": "etcd3"}, ("node", f"{HERE}/node/worker.mjs"), build="node"),
+    "rust": Language(
+        {"valkey": "rslock", "redlock": "rslock, Redlock", "waitaof": "redis-rs, WAITAOF"},
+        (f"{BUILT}/rust/release/lock-worker",),
+        build="rust",
+        has_threads=True,
+    ),
+    "command": Language({"etcd": "etcdctl lock"}, (*PYTHON, "command"), spawns=True),
     "java": Language(
-        "redis",
-        "Redisson",
+        {"valkey": "Redisson"},
         ("java", f"@{BUILT}/java-arguments"),
         build="java",
         has_pools=False,
@@ -73,6 +97,23 @@ LANGUAGES = {
         warm_up=60_000,
     ),
 }
+
+
+@dataclass(frozen=True)
+class Case:
+    #: The name that each client locks.
+    names: Sequence[str]
+    slots: int = 0
+    threads: int = 1
+    sessions: int = 1
+    is_busy: bool = False
+
+    def fits(self, language: Language) -> bool:
+        if self.slots:
+            return language.has_pools
+        if self.is_busy:
+            return language.has_gil
+        return self.threads == 1 or language.has_threads
 
 
 class Cycle(NamedTuple):
@@ -87,14 +128,23 @@ class Worker:
         language: Language,
         servers: Servers,
         name: str,
-        slots: int,
-        *,
-        threads: int,
+        case: Case,
     ) -> None:
-        command = [word.replace("{system}", servers.system) for word in language.program]
-        command += [servers.system, servers.address, name, str(slots)]
-        variables = {**os.environ, **servers.variables, "THREADS": str(threads)}
-        self._threads = threads
+        checkout = language.checkout
+        command = [
+            word.format(system=servers.system, checkout=checkout) for word in language.program
+        ]
+        command += [servers.system, ",".join(servers.addresses), name, str(case.slots)]
+        variables = {
+            **os.environ,
+            **servers.variables,
+            "THREADS": str(case.threads),
+            "SESSIONS": str(case.sessions),
+            "BUSY": "1" if case.is_busy else "",
+            "CHECKOUT": str(checkout),
+            "PYTHONPATH": f"{checkout}/clients/python",
+        }
+        self._threads = case.threads
         self.process = stack.enter_context(
             subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=variables

@@ -9,11 +9,12 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// connect returns a function that runs one cycle. All cycles share the lease of one session.
-func connect(ctx context.Context, address, name string, _ int) func() uint64 {
-	client := must(clientv3.New(clientv3.Config{Endpoints: []string{address}}))
-	mutex := concurrency.NewMutex(must(concurrency.NewSession(client)), name)
-	return func() uint64 {
+// connect opens one session. All cycles share its lease.
+func connect(ctx context.Context) cycle {
+	client := must(clientv3.New(clientv3.Config{Endpoints: addresses}))
+	session := must(concurrency.NewSession(client))
+	return func(name string) uint64 {
+		mutex := concurrency.NewMutex(session, name)
 		check(mutex.Lock(ctx))
 		check(mutex.Unlock(ctx))
 		return 0

@@ -12,8 +12,21 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 )
+
+var (
+	system    = os.Args[1]
+	addresses = strings.Split(os.Args[2], ",")
+	prefix    = os.Args[3]
+	slots     = must(strconv.Atoi(os.Args[4]))
+	threads   = must(strconv.Atoi(os.Getenv("THREADS")))
+)
+
+// A cycle locks and unlocks. It returns the fencing token, or 0.
+type cycle func(name string) uint64
 
 func check(err error) {
 	if err != nil {
@@ -26,17 +39,32 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func main() {
-	cycle := connect(context.Background(), os.Args[2], os.Args[3], must(strconv.Atoi(os.Args[4])))
-	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
-		seconds := must(strconv.ParseFloat(input.Text(), 64))
-		var samples [][2]any
-		start := time.Now()
+func runRound(run cycle, seconds float64) [][][2]any {
+	samples := make([][][2]any, threads)
+	var running sync.WaitGroup
+	running.Add(threads)
+	start := time.Now()
+	work := func(thread int) {
+		defer running.Done()
+		name := prefix + "-" + strconv.Itoa(thread)
 		for end := 0.0; end < seconds; {
-			token := cycle()
+			token := run(name)
 			end = time.Since(start).Seconds()
-			samples = append(samples, [2]any{end, token})
+			samples[thread] = append(samples[thread], [2]any{end, token})
 		}
-		check(json.NewEncoder(os.Stdout).Encode(samples))
+	}
+	for thread := range samples {
+		go work(thread)
+	}
+	running.Wait()
+	return samples
+}
+
+func main() {
+	run := connect(context.Background())
+	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		for _, samples := range runRound(run, must(strconv.ParseFloat(input.Text(), 64))) {
+			check(json.NewEncoder(os.Stdout).Encode(samples))
+		}
 	}
 }

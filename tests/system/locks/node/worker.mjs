@@ -6,11 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 // etcd3's lock does not wait, so the worker polls as often as redis-py does.
 const RETRY_MILLISECONDS = 100;
 
-const [system, address, name, slots] = process.argv.slice(2);
+const [system, addresses, name, slots] = process.argv.slice(2);
 
 async function connectTenure() {
-  const { connect } = await import("../../../../clients/node/dist/node/index.js");
-  const client = await connect({ endpoints: [address] });
+  /** @type {typeof import("../../../../clients/node/dist/node/index.js")} */
+  const { connect } = await import(`${process.env.CHECKOUT}/clients/node/dist/node/index.js`);
+  const client = await connect();
   const options = { slots: Number(slots) || undefined };
   return async () => {
     const lease = await client.lock(name, options);
@@ -21,7 +22,7 @@ async function connectTenure() {
 
 async function connectEtcd() {
   const { Etcd3, EtcdLockFailedError } = await import("etcd3");
-  const client = new Etcd3({ hosts: address });
+  const client = new Etcd3({ hosts: addresses.split(",") });
   return async () => {
     for (;;) {
       try {

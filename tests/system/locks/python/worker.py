@@ -4,12 +4,15 @@
 """
 
 import asyncio
+import contextlib
+import ctypes
 import json
 import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import redis
 import redis.asyncio
@@ -17,78 +20,122 @@ import tenure
 
 LANGUAGE, SYSTEM, ADDRESS, NAME = sys.argv[1:5]
 SLOTS = int(sys.argv[5]) or None
+THREADS = int(os.environ["THREADS"])
 REDIS_TTL = 15
+PR_SET_CHILD_SUBREAPER = 36
+
+Samples = list[tuple[float, int]]
 
 
-def cycles(line: str) -> Iterator[Callable[[int], None]]:
-    """Runs one round. Each item is a function that records the end of a cycle, with its token."""
-    samples: list[tuple[float, int]] = []
-    seconds = float(line)
-    start = time.monotonic()
+def repeat(cycle: Callable[[str], int], name: str, start: float, seconds: float) -> Samples:
+    samples: Samples = []
     while not samples or samples[-1][0] < seconds:
-        yield lambda token: samples.append((time.monotonic() - start, token))
-    print(json.dumps(samples), flush=True)
+        token = cycle(name)
+        samples.append((time.monotonic() - start, token))
+    return samples
+
+
+def compute(deadline: float) -> None:
+    """Gives up the GIL only when the interpreter demands it."""
+    while time.monotonic() < deadline:
+        sum(range(100))
+
+
+def run_threads(cycle: Callable[[str], int]) -> None:
+    names = [f"{NAME}-{thread}" for thread in range(THREADS)]
+    with ThreadPoolExecutor(THREADS) as pool:
+        for seconds in map(float, sys.stdin):
+            start = time.monotonic()
+            rounds = [pool.submit(repeat, cycle, name, start, seconds) for name in names]
+            if os.environ["BUSY"]:
+                compute(start + seconds)
+            wait(rounds)
+            for each in rounds:
+                print(json.dumps(each.result()), flush=True)
+
+
+async def run_task(cycle: Callable[[], Awaitable[int]]) -> None:
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        samples: Samples = []
+        seconds = float(line)
+        start = time.monotonic()
+        while not samples or samples[-1][0] < seconds:
+            token = await cycle()
+            samples.append((time.monotonic() - start, token))
+        print(json.dumps(samples), flush=True)
 
 
 def sync_tenure() -> None:
-    with tenure.sync.connect(ADDRESS) as session:
-        for line in sys.stdin:
-            for record in cycles(line):
-                with session.hold(NAME, slots=SLOTS) as guard:
-                    token = guard.token
-                record(token)
+    def cycle(name: str) -> int:
+        with session.hold(name, slots=SLOTS) as guard:
+            return guard.token
+
+    with tenure.sync.connect() as session:
+        run_threads(cycle)
 
 
 def sync_redis() -> None:
-    with redis.Redis.from_url(f"redis://{ADDRESS}") as client:
-        for line in sys.stdin:
-            for record in cycles(line):
-                with client.lock(NAME, timeout=REDIS_TTL):
-                    pass
-                record(0)
+    def cycle(name: str) -> int:
+        with client.lock(name, timeout=REDIS_TTL):
+            return 0
+
+    with redis.Redis.from_url(f"redis://{ADDRESS}", max_connections=THREADS) as client:
+        run_threads(cycle)
 
 
 async def asyncio_tenure() -> None:
-    async with tenure.connect(ADDRESS) as session:
-        while line := await asyncio.to_thread(sys.stdin.readline):
-            for record in cycles(line):
-                async with session.hold(NAME, slots=SLOTS) as guard:
-                    token = guard.token
-                record(token)
+    async def cycle() -> int:
+        async with session.hold(NAME, slots=SLOTS) as guard:
+            return guard.token
+
+    async with tenure.connect() as session:
+        await run_task(cycle)
 
 
 async def asyncio_redis() -> None:
+    async def cycle() -> int:
+        async with client.lock(NAME, timeout=REDIS_TTL):
+            return 0
+
     async with redis.asyncio.Redis.from_url(f"redis://{ADDRESS}") as client:
-        while line := await asyncio.to_thread(sys.stdin.readline):
-            for record in cycles(line):
-                async with client.lock(NAME, timeout=REDIS_TTL):
-                    pass
-                record(0)
+        await run_task(cycle)
+
+
+def reap_orphans(flags: int) -> None:
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, flags)[0]:
+            pass
 
 
 def command(*words: str) -> None:
-    for line in sys.stdin:
-        for record in cycles(line):
-            done = subprocess.run(
-                [*words, f"--endpoints={ADDRESS}", NAME, "--", "true"],
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                check=False,
-            )
-            assert done.returncode == 0, done
-            record(0)
+    def cycle(name: str) -> int:
+        done = subprocess.run(
+            [*words, name, "--", "true"], stdin=subprocess.DEVNULL, capture_output=True, check=False
+        )
+        assert done.returncode == 0, done
+        # Zombies would slow down a command that reads /proc.
+        reap_orphans(os.WNOHANG)
+        return 0
+
+    # The kernel adds a process's CPU time to the parent that waits for it. The worker adopts the
+    # processes that a command leaves behind, so that their time counts too.
+    assert ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
+    for seconds in map(float, sys.stdin):
+        samples = repeat(cycle, NAME, time.monotonic(), seconds)
+        reap_orphans(0)
+        print(json.dumps(samples), flush=True)
 
 
 match LANGUAGE, SYSTEM:
     case "sync", "tenure":
         sync_tenure()
-    case "sync", "redis":
+    case "sync", "valkey":
         sync_redis()
     case "asyncio", "tenure":
         asyncio.run(asyncio_tenure())
-    case "asyncio", "redis":
+    case "asyncio", "valkey":
         asyncio.run(asyncio_redis())
     case "command", "tenure":
         command(os.environ["TENURE_BIN"], "run", *([f"--slots={SLOTS}"] if SLOTS else []))
     case "command", "etcd":
-        command("etcdctl", "lock")
+        command("etcdctl", "lock", f"--endpoints={ADDRESS}")

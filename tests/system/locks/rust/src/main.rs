@@ -1,67 +1,57 @@
 //! The worker for Rust. `../../workers.py` describes the arguments, the input and the output.
 
-use std::time::{Duration, Instant};
+mod client;
 
-use rslock::LockManager;
-use tenure_client::{Acquire, Options, Session};
+use std::time::Instant;
+
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
+use tokio::task::JoinSet;
 
-type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
-
-const REDIS_TTL: Duration = Duration::from_secs(15);
+use client::{Client, Result};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().collect();
-    let [_, system, address, name, slots] = arguments.as_slice() else {
-        return Err("usage: lock-worker SYSTEM ADDRESS NAME SLOTS".into());
+    let [_, system, addresses, name, slots] = arguments.as_slice() else {
+        return Err("usage: lock-worker SYSTEM ADDRESSES NAME SLOTS".into());
     };
-    if system == "tenure" {
-        with_tenure(address, name, slots.parse()?).await
-    } else {
-        with_redis(address, name).await
+    let threads: usize = std::env::var("THREADS")?.parse()?;
+    // WAITAOF blocks its connection, so each task needs its own.
+    let sessions = if system == "waitaof" { threads } else { std::env::var("SESSIONS")?.parse()? };
+    let mut clients = Vec::new();
+    for _ in 0..sessions {
+        clients.push(Client::connect(system, addresses).await?);
     }
-}
 
-async fn with_tenure(address: &str, name: &str, slots: u32) -> Result<()> {
-    let session = Session::connect(Options::new(vec![address.parse()?])).await?;
-    let holder = format!("worker-{}", std::process::id());
-    run_rounds(async || {
-        let acquire = Acquire::new(name, &holder);
-        let guard = match slots {
-            0 => session.hold(acquire).await?,
-            _ => session.hold_slot(acquire, slots).await?,
-        };
-        let token = guard.token();
-        guard.release().await?;
-        Ok(token)
-    })
-    .await
-}
-
-async fn with_redis(address: &str, name: &str) -> Result<()> {
-    let manager = LockManager::new(vec![format!("redis://{address}")]);
-    run_rounds(async || {
-        let lock = manager.acquire_no_guard(name, REDIS_TTL).await?;
-        manager.unlock(&lock).await;
-        Ok(0)
-    })
-    .await
-}
-
-async fn run_rounds(cycle: impl AsyncFn() -> Result<u64>) -> Result<()> {
     let mut lines = BufReader::new(stdin()).lines();
     while let Some(line) = lines.next_line().await? {
-        let seconds: f64 = line.parse()?;
-        let mut samples = Vec::new();
         let start = Instant::now();
-        let mut end = 0.0;
-        while end < seconds {
-            let token = cycle().await?;
-            end = start.elapsed().as_secs_f64();
-            samples.push((end, token));
+        let mut tasks = JoinSet::new();
+        for thread in 0..threads {
+            let client = clients[thread % sessions].clone();
+            tasks.spawn(run_round(client, format!("{name}-{thread}"), slots.parse()?, start, line.parse()?));
         }
-        println!("{}", serde_json::to_string(&samples)?);
+        for samples in tasks.join_all().await {
+            println!("{}", serde_json::to_string(&samples?)?);
+        }
     }
     Ok(())
+}
+
+async fn run_round(
+    mut client: Client,
+    name: String,
+    slots: u32,
+    start: Instant,
+    seconds: f64,
+) -> Result<Vec<(f64, u64)>> {
+    let holder = format!("worker-{}", std::process::id());
+    let mut samples = Vec::new();
+    let mut end = 0.0;
+    while end < seconds {
+        let token = client.cycle(&name, &holder, slots).await?;
+        end = start.elapsed().as_secs_f64();
+        samples.push((end, token));
+    }
+    Ok(samples)
 }

@@ -39,7 +39,7 @@ public final class Worker {
           error.printStackTrace();
           System.exit(1);
         });
-    Library library = arguments[0].equals("tenure") ? tenure(arguments[1]) : redisson(arguments[1]);
+    Library library = arguments[0].equals("tenure") ? tenure() : redisson(arguments[1]);
     int threads = Integer.parseInt(System.getenv().getOrDefault("THREADS", "1"));
     ExecutorService pool = Executors.newFixedThreadPool(threads);
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
@@ -70,8 +70,8 @@ public final class Worker {
     return samples.toString();
   }
 
-  private static Library tenure(String address) throws InterruptedException {
-    Tenure client = Tenure.builder().endpoints(List.of(address)).connect();
+  private static Library tenure() throws InterruptedException {
+    Tenure client = Tenure.builder().connect();
     return name -> {
       Lease lease = client.lock(name);
       lease.release();
