@@ -46,10 +46,8 @@ const server = createServer((request, response) => {
 });
 server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
 
-process.once("SIGTERM", () => {
-  server.close();
-  void client.close(); // This releases no lease while its work runs.
-});
+// The client closes last, because the open requests still need their locks.
+process.once("SIGTERM", () => server.close(() => void client.close()));
 await Promise.all([
   election.lead({ restartAfterMs: 2000 }, sweep),
   client.schedule(
