@@ -2,15 +2,13 @@
 // Usage: node build/election.js HOLDER
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "tenure-client";
+import { open } from "tenure-client";
 
-await using client = await connect({ holder: process.argv[2] });
+await using client = open({ holder: process.argv[2] });
 const election = client.election("leader");
-for (;;) {
-  const lease = await election.campaign({ ttlMs: 5000 });
+await election.lead({ ttlMs: 5000, restartAfterMs: 5000 }, async (lease) => {
   while (!lease.signal.aborted) {
     console.log(`${lease.holder} works on ${lease.name} with token ${lease.token}`);
     await sleep(500);
   }
-  console.error(String(lease.signal.reason));
-}
+});

@@ -1,13 +1,12 @@
-// Start this from cron on every machine: the job runs on one of them, once a night.
+// Once a night: keep this running on every machine, and one of them runs the job at 03:00 UTC.
 // Usage: node build/nightly.js HOLDER
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { open } from "tenure-client";
 
-// Unlike connect, open lets the job wait if the cluster is down when cron starts it.
 await using client = open({ holder: process.argv[2] });
-const night = await client.onceEach("nightly", { unit: "day", ttlMs: 5000 }, async (lease) => {
-  const { holder, name, token, signal } = lease;
+const options = { cron: "0 3 * * *", zone: "UTC", attempts: 4, ttlMs: 5000 };
+await client.schedule("nightly", options, async ({ holder, name, token, signal }) => {
   for (let step = 0; step < 6; step++) {
     console.log(`${holder} works on ${name} with token ${token}`);
     await sleep(500);
@@ -15,4 +14,3 @@ const night = await client.onceEach("nightly", { unit: "day", ttlMs: 5000 }, asy
   }
   console.log(`${holder} finished with token ${token}`);
 });
-if (!night.ran) console.error(`${night.doneBy} has already run the job for ${night.key}`);

@@ -12,7 +12,6 @@ import time
 import psycopg
 import tenure
 
-ENDPOINTS = os.environ.get("TENURE_ENDPOINTS", "localhost:7400")
 HOLDER = sys.argv[1]
 STALE_TOKEN = "TN001"
 
@@ -27,11 +26,11 @@ def increment(database: psycopg.Connection, token: int) -> None:
 
 with (
     psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as database,
-    tenure.sync.connect(ENDPOINTS) as session,
+    tenure.sync.connect(holder=HOLDER) as session,
 ):
     while True:
         try:
-            with session.hold("counter", holder=HOLDER, ttl=5) as guard:
+            with session.hold("counter", ttl=5) as guard:
                 increment(database, guard.token)
         except tenure.LeaseLost as error:
             print(error, file=sys.stderr)

@@ -4,29 +4,22 @@ Usage: python election.py HOLDER
 """
 
 import asyncio
-import os
 import sys
 
 import tenure
 
-ENDPOINTS = os.environ.get("TENURE_ENDPOINTS", "localhost:7400")
 HOLDER = sys.argv[1]
 
 
-async def lead(token: int) -> None:
-    while True:
-        print(f"{HOLDER} works on leader with token {token}", flush=True)
+async def work(guard: tenure.Guard) -> None:
+    while True:  # Cancelled if the lease is lost.
+        print(f"{HOLDER} works on leader with token {guard.token}", flush=True)
         await asyncio.sleep(0.5)
 
 
 async def main() -> None:
-    async with tenure.connect(ENDPOINTS) as session:
-        while True:
-            try:
-                async with await session.hold("leader", holder=HOLDER, ttl=5) as guard:
-                    await guard.run(lead(guard.token))  # Cancelled if the lease is lost.
-            except tenure.LeaseLost as error:
-                print(error, file=sys.stderr)
+    async with tenure.open(holder=HOLDER) as session:
+        await session.election("leader", ttl=5).lead(work, restart_after=5)
 
 
 asyncio.run(main())

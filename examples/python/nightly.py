@@ -1,30 +1,22 @@
-"""Once a night: cron starts this on every machine, and one of them runs the job.
+"""Once a night: keep this running on every machine, and one of them runs the job at 03:00 UTC.
 
 Usage: python nightly.py HOLDER
 """
 
-import os
 import sys
 import time
 
 import tenure
 
-ENDPOINTS = os.environ.get("TENURE_ENDPOINTS", "localhost:7400")
 HOLDER = sys.argv[1]
 
 
-def back_up(token: int) -> None:
-    for _ in range(6):
-        print(f"{HOLDER} works on nightly with token {token}", flush=True)
+def back_up(guard: tenure.sync.Guard) -> None:
+    for _ in range(6):  # Interrupted if the lease is lost.
+        print(f"{HOLDER} works on nightly with token {guard.token}", flush=True)
         time.sleep(0.5)
+    print(f"{HOLDER} finished with token {guard.token}", flush=True)
 
 
-with tenure.sync.open(ENDPOINTS) as session:
-    try:
-        with session.once_each("nightly", "day", holder=HOLDER, ttl=5) as guard:
-            guard.run(back_up, guard.token)
-            print(f"{HOLDER} finished with token {guard.token}", flush=True)
-    except tenure.Done as done:
-        print(done, file=sys.stderr)
-    except tenure.LeaseLost as error:
-        sys.exit(str(error))
+with tenure.sync.open(holder=HOLDER) as session:
+    session.schedule("nightly", back_up, cron="0 3 * * *", zone="UTC", attempts=4, ttl=5)

@@ -3,13 +3,11 @@
 Usage: python semaphore.py HOLDER
 """
 
-import os
 import sys
 import time
 
 import tenure
 
-ENDPOINTS = os.environ.get("TENURE_ENDPOINTS", "localhost:7400")
 HOLDER = sys.argv[1]
 
 
@@ -19,10 +17,10 @@ def train(gpu: tenure.sync.Guard) -> None:
         time.sleep(0.5)
 
 
-with tenure.sync.connect(ENDPOINTS) as session:
+with tenure.sync.connect(holder=HOLDER) as session:
     while True:
         try:
-            with session.hold("gpu", slots=3, holder=HOLDER, ttl=5) as gpu:
+            with session.hold("gpu", slots=3, ttl=5) as gpu:
                 gpu.run(train, gpu)  # Interrupted if the slot is lost.
         except tenure.LeaseLost as error:
             print(error, file=sys.stderr)

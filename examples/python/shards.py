@@ -4,12 +4,10 @@ Usage: python shards.py HOLDER
 """
 
 import asyncio
-import os
 import sys
 
 import tenure
 
-ENDPOINTS = os.environ.get("TENURE_ENDPOINTS", "localhost:7400")
 HOLDER = sys.argv[1]
 
 
@@ -23,14 +21,14 @@ async def keep_a_shard(session: tenure.Session, delay: float) -> None:
     await asyncio.sleep(delay)  # Lets workers that start together get equal shares.
     while True:
         try:
-            async with await session.hold("shards", slots=20, holder=HOLDER, ttl=5) as shard:
+            async with session.hold("shards", slots=20, ttl=5) as shard:
                 await shard.run(serve(shard))
         except tenure.LeaseLost as error:
             print(error, file=sys.stderr)
 
 
 async def main() -> None:
-    async with tenure.connect(ENDPOINTS) as session, asyncio.TaskGroup() as tasks:
+    async with tenure.connect(holder=HOLDER) as session, asyncio.TaskGroup() as tasks:
         for number in range(7):
             tasks.create_task(keep_a_shard(session, number * 0.5))
 

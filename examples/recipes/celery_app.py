@@ -1,7 +1,7 @@
 """A Celery app with one beat in the fleet, and a task that never overlaps with itself.
 
 Usage, on every machine, with CELERY_BROKER_URL and TENURE_ENDPOINTS set:
-    tenure run billing/beat -- celery --app celery_app beat
+    tenure run --standby billing/beat -- celery --app celery_app beat
     celery --app celery_app worker
 """
 

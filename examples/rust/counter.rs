@@ -24,7 +24,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     tokio::spawn(connection);
     let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("counter", &holder) };
     loop {
-        let guard = session.hold(acquire.clone()).await?;
+        let guard = session.hold_queued(acquire.clone()).await?;
         match increment(&database, &holder, guard.token().try_into()?).await {
             Err(error) if error.code().is_some_and(|state| state.code() == "TN001") => {
                 println!("{holder} was fenced off by a newer holder");

@@ -7,29 +7,24 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Namespace, Options, Session};
+use tenure_client::{Error, Options, Session, Term};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: election HOLDER")?;
-    let session = Session::connect(Options::from_env()?).await?;
-    let namespace = Namespace::from_env()?;
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("leader", &holder) };
-    loop {
-        let guard = session.hold(acquire.clone()).await?;
-        // `biased` checks for a loss first, so the work does not continue after a long pause.
-        tokio::select! {
-            biased;
-            loss = guard.lost() => println!("{holder} steps down: {loss}"),
-            () = lead(&holder, guard.token()) => {}
-        }
-    }
+    let session = Session::open(Options::from_env()?)?.with_holder(&holder);
+    let election =
+        session.election("leader").ttl(Duration::from_secs(5)).restart_after(Duration::from_secs(5));
+    election.lead(tokio::signal::ctrl_c(), |term| work(&holder, term)).await?;
+    session.close().await;
+    Ok(())
 }
 
-async fn lead(holder: &str, token: u64) {
-    loop {
-        println!("{holder} works on leader with token {token}");
+async fn work(holder: &str, term: Term) -> Result<(), Error> {
+    while !term.is_cancelled() {
+        println!("{holder} works on leader with token {}", term.token());
         sleep(Duration::from_millis(500)).await;
     }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! A job that cron starts on every machine, and that runs on one of them each night.
+//! Once a night: keep this running on every machine, and one of them runs the job at 03:00 UTC.
 //!
 //! ```sh
 //! tenure serve --dev &
@@ -7,32 +7,28 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Namespace, Once, OnceOptions, Options, Session, TimeUnit};
+use tenure_client::{Options, ScheduledRun, Session};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: nightly HOLDER")?;
-    let session = Session::connect(Options::from_env()?).await?;
-    let namespace = Namespace::from_env()?;
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("nightly", &holder) };
-    let Once::Due(job) = session.once_each(acquire, TimeUnit::DAY, OnceOptions::default()).await? else {
-        println!("{holder} has nothing to do: the job is done");
-        return Ok(());
-    };
-    let token = job.token();
-    tokio::select! {
-        biased;
-        why = job.cancelled() => return Err(why.to_string().into()),
-        () = back_up(&holder, token) => job.finish().await?,
-    }
-    println!("{holder} finished with token {token}");
+    let session = Session::open(Options::from_env()?)?.with_holder(&holder);
+    let job = session.schedule("nightly", "0 3 * * *", "UTC").attempts(4).ttl(Duration::from_secs(5));
+    job.run(tokio::signal::ctrl_c(), |run| back_up(&holder, run)).await?;
+    session.close().await;
     Ok(())
 }
 
-async fn back_up(holder: &str, token: u64) {
+async fn back_up(holder: &str, run: ScheduledRun) -> Result<(), &'static str> {
     for _ in 0..6 {
-        println!("{holder} works on nightly with token {token}");
-        sleep(Duration::from_millis(500)).await;
+        println!("{holder} works on nightly with token {}", run.token());
+        tokio::select! {
+            biased;
+            () = run.cancelled() => return Err("the backup was cancelled"),
+            () = sleep(Duration::from_millis(500)) => {}
+        }
     }
+    println!("{holder} finished with token {}", run.token());
+    Ok(())
 }

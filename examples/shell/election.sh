@@ -6,7 +6,7 @@ export TENURE_HOLDER="${1:?usage: election.sh NAME}"
 trap exit INT
 while :; do
   # `tenure run` waits for the lease, and terminates the command before the lease is lost.
-  tenure run --ttl 5s leader -- sh -c '
+  tenure run --ttl 5s --standby leader -- sh -c '
     while :; do
       echo "$TENURE_HOLDER works on $TENURE_LEASE with token $TENURE_TOKEN"
       sleep 0.5

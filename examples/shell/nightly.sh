@@ -1,10 +1,10 @@
 #!/bin/sh
-# Once a night: start this from cron on every machine. One does the job, and the others exit with 0.
-# If the job fails or its machine dies, the next machine does it.
+# Once a night: keep this running on every machine, and one of them runs the job at 03:00 UTC.
+# If the job fails or its machine dies, the job runs again. In a crontab, omit --repeat.
 # shellcheck disable=SC2016  # the inner shell expands the variables that `tenure run` sets
 export TENURE_HOLDER="${1:?usage: nightly.sh NAME}"
 
-exec tenure run --ttl 5s --once-each day nightly -- sh -c '
+exec tenure run --ttl 5s --cron '0 3 * * *' --zone UTC --repeat --attempts 4 nightly -- sh -c '
   for _ in 1 2 3 4 5 6; do
     echo "$TENURE_HOLDER works on $TENURE_LEASE with token $TENURE_TOKEN"
     sleep 0.5

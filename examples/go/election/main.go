@@ -15,24 +15,24 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: election HOLDER")
 	}
-	ctx := context.Background()
-	client, err := tenure.Connect(ctx, tenure.Config{Holder: os.Args[1]})
+	client, err := tenure.Open(tenure.Config{Holder: os.Args[1]})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
 
-	election := tenure.NewElection(client, "leader", tenure.WithTTL(5*time.Second))
-	for {
-		lease, err := election.Campaign(ctx, "my address")
-		if err != nil {
-			log.Fatal(err)
-		}
-		// Pass lease.Context() to the work: it is cancelled when the term ends.
-		for lease.Context().Err() == nil {
-			fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
-			time.Sleep(500 * time.Millisecond)
-		}
-		log.Print(lease.Err())
+	election := tenure.NewElection(client, "leader",
+		tenure.WithTTL(5*time.Second), tenure.WithRestartAfter(5*time.Second))
+	if err := election.Lead(context.Background(), work); err != nil {
+		log.Fatal(err)
 	}
+}
+
+// work runs in each term. Its context is cancelled when the term ends.
+func work(ctx context.Context, lease *tenure.Lease) error {
+	for ctx.Err() == nil {
+		fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
+		time.Sleep(500 * time.Millisecond)
+	}
+	return nil
 }

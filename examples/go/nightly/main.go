@@ -1,4 +1,4 @@
-// Start this from cron on every machine: the job runs on one of them, once a night.
+// Once a night: keep this running on every machine, and one of them runs the job at 03:00 UTC.
 package main
 
 import (
@@ -15,23 +15,20 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: nightly HOLDER")
 	}
-	// Unlike Connect, Open lets the job wait if the cluster is down when cron starts it.
 	client, err := tenure.Open(tenure.Config{Holder: os.Args[1]})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
 
-	night, err := client.OnceEach(context.Background(), "nightly", tenure.Day, backUp, tenure.WithTTL(5*time.Second))
+	err = client.Schedule(context.Background(), "nightly", "0 3 * * *", "UTC", backUp,
+		tenure.WithAttempts(4), tenure.WithTTL(5*time.Second))
 	if err != nil {
-		log.Fatalf("the run for %s has failed: %v", night.Key, err)
-	}
-	if !night.Ran {
-		log.Printf("%s has already run the job for %s", night.DoneBy, night.Key)
+		log.Fatal(err)
 	}
 }
 
-func backUp(ctx context.Context, lease *tenure.Lease, _ string) error {
+func backUp(ctx context.Context, lease *tenure.Lease, _ string, _ time.Time) error {
 	for range 6 {
 		fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
 		time.Sleep(500 * time.Millisecond)

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -31,15 +32,20 @@ func main() {
 
 func serveShards(ctx context.Context, client *tenure.Client) {
 	for {
-		lease, err := client.Lock(ctx, "shards", tenure.WithSlots(20), tenure.WithTTL(5*time.Second))
-		if err != nil {
+		err := client.Do(ctx, "shards", serve, tenure.WithSlots(20), tenure.WithTTL(5*time.Second))
+		if errors.Is(err, tenure.ErrLost) {
+			log.Print(err)
+		} else if err != nil {
 			log.Fatal(err)
 		}
-		// lease.Slot() is the number of the shard.
-		for lease.Held() {
-			fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
-			time.Sleep(500 * time.Millisecond)
-		}
-		log.Print(lease.Err())
 	}
+}
+
+func serve(ctx context.Context, lease *tenure.Lease) error {
+	// lease.Slot() is the number of the shard.
+	for ctx.Err() == nil {
+		fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
+		time.Sleep(500 * time.Millisecond)
+	}
+	return nil
 }

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from rig import Member, until
+from rig import Member, run_tenure, until
 
 from .counter import Counter
 from .fleet import Event, Fleet, starting
@@ -153,17 +153,32 @@ def counter(trial: Trial) -> None:
     trial.expect_survivors_running()
 
 
+def request_nightly_run(member: Member) -> str:
+    """Makes the job due now, so that the workers need not wait for 03:00. Returns the run's key."""
+    job = {"name": "nightly", "cron": "0 3 * * *", "zone": "UTC", "now_ms": int(time.time() * 1000)}
+    status, answer = member.http("POST", "/v1/jobs/register", job)
+    assert status == 204, answer
+    return str(member.ask("/v1/jobs/run", {"name": "nightly"})["key"])
+
+
 def nightly(trial: Trial) -> None:
     fleet = trial.fleet
+    key = request_nightly_run(trial.member)
+
+    def successes() -> list[int]:
+        [job] = trial.member.ask("/v1/jobs/records?name=nightly")["jobs"]
+        return [int(it["token"]) for it in job["attempts"] if it["state"] == "succeeded"]
+
     trial.start(4)
     trial.kill_holder(steps=6)
-    stopped = trial.stop_holder(steps=6).holder
-    assert fleet.workers.pop(stopped).exit_code() != 0, "the stopped worker reports success"
+    stopped = trial.stop_holder(steps=6)
     finish = until("the job to finish", lambda: fleet.events(action="finished"))[0]
-    fleet.workers[finish.holder].exit_code()
-    # One machine's cron is late.
-    fleet.start(1)
-    assert [worker.exit_code() for worker in fleet.workers.values()] == [0, 0, 0]
+    assert finish.token != stopped.token, "the stopped run has finished"
+    assert until("the report of the success", successes) == [finish.token]
+    # This waits behind the other workers, and fails unless the occurrence counts as done.
+    late_run = ["run", f"--endpoints={trial.member.address}", f"--once-for={key}", "nightly"]
+    run_tenure(*late_run, "--", "false")
+    trial.expect_survivors_running()
     assert fleet.events(action="finished") == [finish], "the job ran twice"
     assert len(fleet.events(action="works", token=finish.token)) == 6
     trial.expect_one_holder_at_a_time()

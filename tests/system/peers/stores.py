@@ -6,6 +6,7 @@ import socket
 from rig import Tenure, new_folder, reserve_address, start_server
 
 from ..etcd.clusters import Etcd
+from ..examples.jobs import request_nightly_run
 
 
 def port_of(address: str) -> int:
@@ -13,7 +14,9 @@ def port_of(address: str) -> int:
 
 
 def tenure(stack: contextlib.ExitStack) -> dict[str, str]:
-    return {"TENURE_ENDPOINTS": Tenure(stack).endpoints}
+    [member] = Tenure(stack).members
+    request_nightly_run(member)  # Only the example `nightly` takes it.
+    return {"TENURE_ENDPOINTS": member.address}
 
 
 def etcd(stack: contextlib.ExitStack) -> dict[str, str]:

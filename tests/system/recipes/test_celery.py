@@ -10,7 +10,7 @@ from rig import reserve_address, start_server
 from .machines import Machine, RecipeTest
 
 BEAT = "celery --app celery_app beat --loglevel INFO"
-LOCKED_BEAT = f"tenure run billing/beat -- {BEAT}"
+LOCKED_BEAT = f"tenure run --standby billing/beat -- {BEAT}"
 #: The schedule's period, less the precision of the log.
 PERIOD = timedelta(seconds=2, milliseconds=-1)
 
