@@ -52,10 +52,15 @@ fn guide_is_short() {
 }
 
 #[test]
-fn newest_changelog_is_short() {
+fn changelog_of_each_release_is_short() {
     let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
-    let words = changelog.split("\n## ").nth(1).unwrap().split_whitespace().count();
-    assert!(words <= 700, "the newest release has {words} words, and the limit is 700: cut repetition");
+    let releases: Vec<&str> = changelog.split("\n## ").skip(1).collect();
+    assert!(!releases.is_empty(), "no release was found");
+    for release in releases {
+        let name = release.lines().next().unwrap();
+        let words = release.split_whitespace().count();
+        assert!(words <= 700, "{name} has {words} words, and the limit is 700: cut repetition");
+    }
 }
 
 /// The commands that `tenure --help` lists.
