@@ -174,6 +174,8 @@ impl Guardian {
         self.report_exits()?;
         self.poll_drain()?;
         self.enforce_deadlines()?;
+        // The command's reaper may have exited since, and its SIGCHLD may have been read.
+        let alone = alone || self.command.is_none() && reap_children()?;
         // A scan just before SIGKILL would delay it.
         let has_time = |kill_at| self.clock.now().until(kill_at) > POLL_INTERVAL;
         if !alone && matches!(self.phase, Phase::Ending { kill_at } if has_time(kill_at)) {
@@ -349,6 +351,10 @@ impl Guardian {
 
     fn on_command_exit(&mut self, exit: ProgramExit) -> io::Result<()> {
         let Some(handle) = &self.command else { return Ok(()) };
+        // Once the reaper is gone, the empty tree needs no scan of `/proc`.
+        if exit.is_last && self.probe.is_none() {
+            handle.wait();
+        }
         // The descendants of a command that was killed have no work to finish.
         let may_drain = self.drains && self.phase == Phase::Running && i32::from(exit.code) <= SIGNALLED;
         let drains = may_drain && has_descendant_in_session(handle.reaper.as_raw(), exit.pid)?;

@@ -24,11 +24,12 @@ use std::time::{Duration, Instant};
 
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
+use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::{Pid, getppid, setsid};
 use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
 
-use super::tree::Tree;
+use super::tree::{Tree, is_childless};
 use super::wire::{receive_file, send_file};
 use super::{child, exit_code, pid_of};
 use crate::output::say;
@@ -51,6 +52,8 @@ pub(crate) struct ProgramExit {
     pub(crate) code: u8,
     /// The pid that the program had, or 0 if it is unknown.
     pub(crate) pid: i32,
+    /// The program has left no descendant, so the reaper is about to exit.
+    pub(crate) is_last: bool,
 }
 
 /// The guardian's handle to a reaper, which runs the command or a health check.
@@ -85,14 +88,14 @@ impl ReaperHandle {
 
     /// The program's end, if it has exited.
     pub(crate) fn ended(&self) -> Option<ProgramExit> {
-        let mut message = [0; 5];
+        let mut message = [0; 6];
         let length = (&self.socket).read(&mut message);
-        let [code, pid @ ..] = message;
+        let [code, is_last, pid @ ..] = message;
         match length {
-            Ok(5) => Some(ProgramExit { code, pid: i32::from_ne_bytes(pid) }),
+            Ok(6) => Some(ProgramExit { code, pid: i32::from_ne_bytes(pid), is_last: is_last != 0 }),
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => None,
             // The reaper was killed, and the program with it.
-            Ok(_) | Err(_) => Some(ProgramExit { code: KILLED, pid: 0 }),
+            Ok(_) | Err(_) => Some(ProgramExit { code: KILLED, pid: 0, is_last: false }),
         }
     }
 
@@ -100,6 +103,11 @@ impl ReaperHandle {
     /// reaper still runs, and has reported none.
     pub(crate) fn has_killed_descendant(&self) -> Option<bool> {
         self.ended().map(|exit| exit.pid != 0)
+    }
+
+    /// Blocks until the reaper has exited, or is stopped. It may have been reaped already.
+    pub(crate) fn wait(&self) {
+        let _ = waitpid(self.reaper, Some(WaitPidFlag::WUNTRACED));
     }
 
     /// A descriptor that becomes readable when the program exits.
@@ -117,7 +125,7 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
     };
     if let Err(error) = reap(Pid::from_raw(guardian), &args[1..], &socket) {
         say(format!("error[unavailable]: cannot supervise the command: {error}"));
-        send(&socket, ProgramExit { code: child::CANNOT_RUN, pid: 0 });
+        send(&socket, child::CANNOT_RUN, 0);
     }
     0
 }
@@ -137,7 +145,7 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
         match wait(WaitOptions::NOHANG) {
             Ok(Some((pid, status))) if pid.as_raw_nonzero().get() == command.as_raw() => {
                 if let Some(code) = exit_code(status) {
-                    send(socket, ProgramExit { code, pid: command.as_raw() });
+                    send(socket, code, command.as_raw());
                     exited_at = Some(Instant::now());
                 }
             }
@@ -145,7 +153,7 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
                 if let Some(code) = exit_code(status).filter(|code| is_killed(*code))
                     && exited_at.take_if(|at| at.elapsed() > HELPER_STOPS_WITHIN).is_some()
                 {
-                    send(socket, ProgramExit { code, pid: pid.as_raw_nonzero().get() });
+                    send(socket, code, pid.as_raw_nonzero().get());
                 }
             }
             Err(Errno::INTR) => {}
@@ -174,8 +182,8 @@ fn start(program: &[OsString], socket: &UnixStream) -> io::Result<Pid> {
 }
 
 /// Sends the program's end to the guardian, if it is still alive.
-fn send(mut socket: &UnixStream, exit: ProgramExit) {
-    let _ = socket.write_all(&[&[exit.code][..], &exit.pid.to_ne_bytes()].concat());
+fn send(mut socket: &UnixStream, code: u8, pid: i32) {
+    let _ = socket.write_all(&[&[code, u8::from(is_childless())][..], &pid.to_ne_bytes()].concat());
 }
 
 fn end_all(tree: &mut Tree) -> io::Result<()> {

@@ -14,6 +14,7 @@ use std::fs;
 use std::io;
 
 use nix::sys::signal::Signal;
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, WaitOptions, kill_process, pidfd_open, pidfd_send_signal, wait};
 use serde::{Deserialize, Serialize};
@@ -239,8 +240,19 @@ fn leads_to(pid: i32, root: i32, parent: impl Fn(i32) -> Option<i32>) -> bool {
     false
 }
 
+/// Whether the calling process has no child, not even a zombie. It then has no descendant either.
+pub(crate) fn is_childless() -> bool {
+    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT | WaitPidFlag::__WALL;
+    waitid(Id::All, flags) == Err(nix::Error::ECHILD)
+}
+
+/// All processes that may descend from the calling one. A scan reads a file for each process of the
+/// machine, so a caller without children skips it.
 fn all() -> io::Result<BTreeMap<i32, Stat>> {
     let mut all = BTreeMap::new();
+    if is_childless() {
+        return Ok(all);
+    }
     for entry in fs::read_dir("/proc")? {
         let name = entry?.file_name();
         let Some(pid) = name.to_str().and_then(|name| name.parse().ok()) else { continue };

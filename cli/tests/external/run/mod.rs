@@ -24,6 +24,20 @@ fn descendants_are_killed_before_the_release() {
     assert_eq!(journal.entries().len(), before, "no writer survives");
 }
 
+#[test]
+fn proc_is_scanned_only_if_the_command_leaves_a_descendant() {
+    let node = Server::start();
+    for (args, script, is_scanned) in
+        [("lock", "true", false), ("--once-for v1 job", "true", false), ("lock", "sleep 60 &", true)]
+    {
+        let mut strace = node.program("strace");
+        strace.args(["--follow-forks", "--trace=/^open", binary(), "run"]).args(args.split(' '));
+        let ended = RunProcess::of(strace.arg("--").args(sh(script))).end();
+        assert_eq!(ended.code, Some(0), "{}", ended.stderr);
+        assert_eq!(ended.stderr.contains("\"/proc\""), is_scanned, "{args}: {}", ended.stderr);
+    }
+}
+
 /// As on Linux before 5.3, under a seccomp profile of that age, and on Linux before 3.15.
 #[test]
 fn descendants_are_killed_on_old_kernels() {
