@@ -57,14 +57,16 @@ impl Session {
     }
 
     /// Acquires a lease, and extends it automatically until the guard is dropped. Refused with
-    /// `held` if this session already holds or awaits the lease; see [`Session::hold_queued`].
+    /// `held` if this session already holds or awaits the lease.
+    ///
+    /// Prefer [`Session::hold_queued`], with which the tasks of one session wait for each other.
     pub async fn hold(&self, acquire: Acquire) -> Result<Guard, Error> {
         self.acquire(acquire).await.map(|grant| self.guard(grant))
     }
 
-    /// Like [`Session::hold`], but each call is a separate client of the cluster. The tasks of one
-    /// session therefore queue for a lease like separate processes. A task that already holds the
-    /// lease waits for itself.
+    /// Acquires a lease, and extends it automatically until the guard is dropped. The tasks of one
+    /// session queue for a lease like separate processes. A task that already holds the lease waits
+    /// for itself.
     pub async fn hold_queued(&self, acquire: Acquire) -> Result<Guard, Error> {
         self.queue_for(acquire, None).await
     }

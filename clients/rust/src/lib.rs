@@ -1,4 +1,4 @@
-//! The async Rust client for Tenure, a lease service. It requires Linux and tokio.
+//! The async Rust client for Tenure, a lease service. It requires tokio, and Linux or macOS.
 //!
 //! # Leader election
 //!
@@ -29,6 +29,36 @@
 //! A process can be paused while it leads. Pass [`Guard::token`] to every resource that the lease
 //! protects, so that the resource can reject a former leader.
 //!
+//! # Locks
+//!
+//! ```no_run
+//! # use tenure_client::{Error, Namespace, Session};
+//! # async fn deploy(_: u64) -> Result<(), Error> { Ok(()) }
+//! # async fn example(session: Session) -> Result<(), Box<dyn std::error::Error>> {
+//! let holder = session.default_holder().await?;
+//! let guard = session.hold_queued(Namespace::from_env()?.acquire("deploy", holder)).await?;
+//! tokio::select! {
+//!     biased;
+//!     why = guard.lost() => return Err(why.to_string().into()),
+//!     result = deploy(guard.token()) => result?,
+//! }
+//! guard.release().await?;
+//! # Ok(()) }
+//! ```
+//!
+//! # Jobs
+//!
+//! Every replica makes this call, and each night's backup succeeds on one of them.
+//!
+//! ```no_run
+//! # use tenure_client::{Error, ScheduledRun, Session};
+//! # async fn back_up(_: ScheduledRun) -> Result<(), Error> { Ok(()) }
+//! # async fn example(session: Session) -> Result<(), Error> {
+//! let job = session.schedule("nightly", "0 3 * * *", "Europe/London").attempts(4);
+//! job.run(tokio::signal::ctrl_c(), back_up).await?;
+//! # Ok(()) }
+//! ```
+//!
 //! # Main types
 //!
 //! | type | purpose |
@@ -40,8 +70,8 @@
 //! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life |
 //! | [`Grant`] | a lease that the program extends and releases itself |
 //! | [`LeaseSet`], [`Guards`] | several leases that are held together; see [`Session::hold_all`] |
-//! | [`Job`], [`TimeUnit`] | a scheduled job that runs on one machine; see [`Session::once_each`] |
-//! | [`Period`] | a minimum spacing between the runs of a job; see [`Session::once`] |
+//! | [`Schedule`], [`ScheduledRun`] | a scheduled job; see [`Session::schedule`] |
+//! | [`Job`] | a job that runs once for a key, such as a version; see [`Session::once_for`] |
 //! | [`Watcher`] | a stream of changes |
 //! | [`Error`] | a call was refused, the cluster was unavailable, or the outcome is unknown |
 //! | [`api::wire`] | all messages of the protocol |

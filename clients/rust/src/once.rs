@@ -17,8 +17,9 @@ const RETRY_MIN: Duration = Duration::from_millis(10);
 
 impl Session {
     /// Waits until a job is either due for this program, or done for this period. The period counts
-    /// from the last success, so a late run makes the next one skip. For a job with a schedule, use
-    /// [`Session::schedule`].
+    /// from the last success, so a late run makes the next one skip.
+    ///
+    /// Prefer [`Session::schedule`], where a late run does not skip the next one.
     ///
     /// The job must be idempotent: if this program crashes before [`Job::finish`] succeeds, another
     /// one runs it.

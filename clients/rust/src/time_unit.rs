@@ -22,7 +22,7 @@ const LOOK_AHEAD_MAX: Duration = Duration::from_secs(2);
 const REMEMBERED_UNITS: u32 = 10;
 const REMEMBER_LEAST: Duration = Duration::from_hours(1);
 
-/// How often a scheduled job runs. See [`Session::once_each`](crate::Session::once_each).
+/// How often a job of [`Session::once_each`](crate::Session::once_each) runs.
 ///
 /// It can be parsed from `day`, `week`, `month`, or a duration such as `15m`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -107,6 +107,8 @@ impl Election {
     /// Waits until this candidate leads, through any outage. Returns the current term if it already
     /// leads. Dropping the future withdraws the candidate.
     ///
+    /// Prefer [`Election::lead`], which also campaigns again after a loss.
+    ///
     /// The term lasts until [`Election::resign`], a loss, or the drop of the election and the term.
     /// This call releases a term that the stop margin has cancelled, so end its work first.
     ///

@@ -46,6 +46,8 @@ impl Session {
     /// Like [`Session::once_for`], with the [key](TimeUnit::current_key) of the current day, week,
     /// month or interval. Without a timeout, the call waits for one unit. It also has the error of
     /// [`OnceOptions::for_unit`].
+    ///
+    /// Prefer [`Session::schedule`], which does not guess the occurrence from the time of the call.
     pub async fn once_each(
         &self,
         acquire: Acquire,
