@@ -77,5 +77,10 @@ DRIVERS = [
         for name, java in JAVA_DRIVERS.items()
     ),
 ]
+#: For the rules, these replace python-sync. Each forces its plain locks onto one path.
+SYNC_PATHS = [
+    Driver(name, ["env", f"DRIVER_PATH={path}", *PYTHON, "--sync"], marks=[pytest.mark.slow])
+    for name, path in {"python-sync": "loop", "python-short": "short"}.items()
+]
 #: A driver that supports nothing. Every test of the contract must fail with it.
 EMPTY = Driver("planted", ["sed", "-uE", r's/^(\{"id": [0-9]+).*/\1,"error":"unsupported"}/'])

@@ -8,7 +8,7 @@ import pytest
 from rig import ROOT
 from rig.overlap import overlap
 
-from .drivers import DRIVERS, Driver
+from .drivers import DRIVERS, SYNC_PATHS, Driver
 from .rules import rig as rules
 
 
@@ -16,7 +16,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if metafunc.function is not test_rule:
         return
     options = metafunc.config.option
-    drivers = DRIVERS
+    drivers = [driver for driver in DRIVERS if driver.name != "python-sync"] + SYNC_PATHS
     if options.driver:
         lacks = [*options.lacks, *rules.OPT_IN.difference(options.has)]
         if "occurrence" in lacks:
@@ -44,3 +44,11 @@ def test_each_rule_has_a_section_and_a_test() -> None:
 async def test_rule(driver: Driver, test: rules.Test, starting: asyncio.Lock) -> None:
     async with rules.start_rig(driver.command, test.members, starting) as rig:
         await test.perform(rig)
+        if driver in SYNC_PATHS:
+            check_path(driver, "\n".join(rig.transcript))
+
+
+def check_path(driver: Driver, transcript: str) -> None:
+    """If a plain lock has reached a member, only python-short has used the caller's thread."""
+    if re.search(r"'op': '(claim|acquire)'.* receives \1 ", transcript, re.DOTALL):
+        assert ("driver logs short lock:" in transcript) == (driver.name == "python-short")

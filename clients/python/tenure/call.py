@@ -66,6 +66,18 @@ class Abandoned:
     lifetime: int
 
 
+@dataclass
+class SentAttempt:
+    """A call's first attempt, which a thread of `tenure.sync` has sent to the member of `link`."""
+
+    link: Link
+    body: dict[str, Any]
+    sent_at: int
+    not_after: int
+    #: Takes the place of `link.send`.
+    resume: Callable[[], tuple[int, asyncio.Future[Reply]]]
+
+
 class Call:
     """A call and its attempts.
 
@@ -85,10 +97,13 @@ class Call:
         ttl: float | None = None,
         patience: float | None = None,
         is_keep_alive: bool = False,
+        first: SentAttempt | None = None,
     ) -> None:
         self.verb, self.body = verb, body
         self._links, self._clock = links, clock
-        self._began, self._ends = clock.now(), ends
+        self._began = first.sent_at if first else clock.now()
+        self._ends = ends
+        self._first = first
         self._is_keep_alive = is_keep_alive
         # Shorten the backoff only if an existing grant could expire.
         is_urgent = verb == "extend" or patience is not None or "cooldown_ms" in body
@@ -144,7 +159,7 @@ class Call:
         self, scope: CancelScope, next_seq: Callable[[], int] | None
     ) -> tuple[dict[str, Any], int]:
         while True:
-            link = await self.link()
+            link = self._first.link if self._first else await self.link()
             if self.verb == "extend":
                 self._check_time()  # Belief may have ended while the link was opened.
             attempt, reply = await self._attempt(link, scope)
@@ -223,10 +238,13 @@ class Call:
             body["direct"] = True
         if delay_ms := self._allowed_delay_ms(link, sent_at):
             body["patience_ms"] = delay_ms
+        first, self._first = self._first, None
+        if first is not None:
+            sent_at, not_after = first.sent_at, first.not_after
         attempt = Attempt(sent_at, not_after, delay_ms * MS)
         self._settle(sent_at)
         self._unanswered.append(attempt)
-        frame, reply = link.send(self.verb, body)
+        frame, reply = first.resume() if first else link.send(self.verb, body)
         self.frame = (link, frame)
         if "seq" in body:
             self._unjudged[attempt] = Abandoned(link.listen(frame), not_after - sent_at)

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 from collections.abc import Coroutine, Iterator
 from typing import Any, TypeVar
 
@@ -31,7 +32,7 @@ class Channel:
         #: When `lead` began its latest release, in holder time. None once that has a response.
         self.stepping_down_since: int | None = None
         self._generated_holder = generated()
-        self._seq = 0
+        self._seqs = itertools.count(1)
         #: Starts the tasks that extend the grants.
         self.timer = timers.SharedTimer()
         #: The loop that has used the channel last.
@@ -68,6 +69,11 @@ class Channel:
         """The credential's holder name, which needs a connection, or else a generated one."""
         if not self.links.has_connected:
             await self.call("hello", {}, ends=ends).link()
+        return self.holder
+
+    @property
+    def holder(self) -> str:
+        """The default holder of a session that has connected."""
         return self.links.holder or self._generated_holder
 
     @contextlib.contextmanager
@@ -98,9 +104,8 @@ class Channel:
         return task
 
     def next_seq(self) -> int:
-        """The sequence number for a new claim."""
-        self._seq += 1
-        return self._seq
+        """The sequence number for a new claim. Thread-safe."""
+        return next(self._seqs)
 
     def after(self, seconds: float) -> int:
         """The holder time that is `seconds` from now."""

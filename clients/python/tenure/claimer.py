@@ -5,11 +5,12 @@ The claimer also knows the session's guards, and so detects nested holds.
 
 import contextlib
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from . import blocks
 from .belief import Belief
+from .call import SentAttempt
 from .channel import Channel
 from .clock import SECOND
 from .grant import Grant
@@ -42,10 +43,17 @@ class Claimer:
         self._guards: dict[tuple[str, str], list[Guard]] = {}
         #: The first slots beyond their pools that a warning has named.
         self._reported: set[tuple[str, str]] = set()
+        #: Registers the young holds of `tenure.sync`: that of one lease, or all.
+        self.adopt_young: Callable[[tuple[str, str] | None], None] = lambda _: None
 
     def guards(self) -> list[Guard]:
         """All guards that have not ended."""
+        self.adopt_young(None)
         return [guard for guards in self._guards.values() for guard in guards]
+
+    def guards_of(self, lease: tuple[str, str]) -> Sequence[Guard]:
+        """The registered guards of a lease. Thread-safe."""
+        return self._guards.get(lease, ())
 
     async def claim(self, request: Request, ends: int) -> Guard:
         """Takes the lease if it is free."""
@@ -88,7 +96,12 @@ class Claimer:
         key.token = belief.token
         grant = Grant(self.channel, self.keys, key, belief)
         grant.owner = blocks.caller() if owned else None
-        guard, lease = Guard(grant, slot), (key.namespace, key.name)
+        return self.register(Guard(grant, slot))
+
+    def register(self, guard: Guard) -> Guard:
+        """Keeps a guard until its grant ends."""
+        grant = guard._grant
+        belief, lease = grant.belief, (guard.namespace, guard.name)
         self._guards.setdefault(lease, []).append(guard)
 
         # A reference to the grant would be a cycle, which only the garbage collector frees.
@@ -108,14 +121,22 @@ class Claimer:
         guards[:] = [guard if one._grant is guard._grant else one for one in guards]
 
     async def send(
-        self, keys: Sequence[Key], verb: str, body: Fields, ends: int | None, **timing: Any
+        self,
+        keys: Sequence[Key],
+        verb: str,
+        body: Fields,
+        ends: int | None,
+        first: SentAttempt | None = None,
+        **timing: Any,
     ) -> tuple[Fields, int]:
         """Sends a new claim or acquire, with a new seq, for keys that have the same instance."""
         body = body | {"instance": str(keys[0].instance), "seq": str(self.channel.next_seq())}
         if verb == "acquire" and ends is not None:
             timeout_ms = round((self.channel.until(ends) - WAIT_SLACK) * 1_000)
             body["timeout_ms"] = max(0, min(timeout_ms, TIMEOUT_MS_MAX))
-        call = self.channel.call(verb, body, ends=ends, **timing or {"ttl": body["ttl_ms"] / 1_000})
+        body = first.body if first else body
+        timing = timing or {"ttl": body["ttl_ms"] / 1_000}
+        call = self.channel.call(verb, body, ends=ends, first=first, **timing)
         try:
             return await call.run(self.channel.next_seq)
         except Refused as no:
@@ -130,6 +151,7 @@ class Claimer:
         return await self.send(keys, verb, body, ends, **timing)
 
     def _held(self, namespace: str, name: str) -> list[Guard]:
+        self.adopt_young((namespace, name))
         for guard in list(self._guards.get((namespace, name), ())):
             guard.settle()
         return self._guards.get((namespace, name), [])
@@ -148,7 +170,7 @@ class Claimer:
 
     # The caller's enclosing guards for the requested lease or pool.
     def _own(self, request: Request) -> list[Guard]:
-        if request.slots is None and (request.namespace, request.name) not in self._guards:
+        if request.slots is None and not self._held(request.namespace, request.name):
             return []
         enclosing = blocks.enclosing_grants()
         if request.slots is None:
@@ -165,16 +187,31 @@ class Claimer:
         ]
 
     async def _take(self, verb: str, request: Request, ends: int | None) -> Guard:
-        clock = self.channel.clock
         if request.slots is None:
             key = await self.keys.reserve(request, ends)
         else:
             # The cluster gives each instance at most one slot.
             key = Key(request.namespace, request.name, request.instance, request.holder, busy=True)
+        return await self.take_with(key, verb, request, ends)
+
+    async def take_with(
+        self,
+        key: Key,
+        verb: str,
+        request: Request,
+        ends: int | None,
+        begun: SentAttempt | tuple[Fields, int] | None = None,
+    ) -> Guard:
+        """Takes the lease with a busy key. If a thread of `tenure.sync` has `begun` the call, that
+        is its attempt, or its grant and send time."""
+        clock = self.channel.clock
         release = None
         try:
             while True:
-                grant, sent_at = await self.send([key], verb, request.body(), ends)
+                if not isinstance(begun, tuple):
+                    begun = await self.send([key], verb, request.body(), ends, begun)
+                grant, sent_at = begun
+                begun = None
                 key.name = grant["name"]
                 release = key.body(grant["token"])
                 now = clock.now()
@@ -197,7 +234,7 @@ class Claimer:
         ttl = request.ttl_ms / 1_000
         window = min(CONFIRM_SECONDS_MAX, max(CONFIRM_SECONDS_MIN, ttl))
         # Time for two attempts, and for a round trip across a continent.
-        timing = {"ttl": window, "patience": window / 3}
+        timing: Fields = {"ttl": window, "patience": window / 3}
         until = self.channel.after(max(window, ttl))
         until = until if ends is None else min(until, ends)
         try:

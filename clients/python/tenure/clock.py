@@ -32,17 +32,23 @@ class Clock:
         self._read = read
         # Reentrant, because a signal handler may check a lease while its thread reads the clock.
         self._lock = RLock()
-        self._from = read()
-        self._before = self._elapsed = 0
+        #: The clocks at the start of the current interval, and the sum of the earlier intervals.
+        self._interval = (read(), 0)
+        self._elapsed = 0
 
     def now(self) -> int:
         """Nanoseconds since the clock was made, on the faster of the two."""
-        with self._lock:
-            pair = self._read()
-            boottime, raw = pair[0] - self._from[0], pair[1] - self._from[1]
-            counted = max(boottime, raw)
-            if self._before + counted > self._elapsed:
-                self._elapsed = self._before + counted
-            if abs(boottime - raw) > APART and pair[2] <= counted // QUICK:
-                self._from, self._before = pair, self._elapsed
-            return self._elapsed
+        # Only a new interval needs the lock. A signal handler on top of it would block the extends.
+        interval, latest = self._interval, self._elapsed
+        start, before = interval
+        pair = self._read()
+        boottime, raw = pair[0] - start[0], pair[1] - start[1]
+        counted = max(boottime, raw)
+        elapsed = max(latest, before + counted)
+        if elapsed > self._elapsed:
+            self._elapsed = elapsed
+        if abs(boottime - raw) > APART and pair[2] <= counted // QUICK:
+            with self._lock:
+                if self._interval is interval:
+                    self._interval = (pair, elapsed)
+        return elapsed

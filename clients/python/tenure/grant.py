@@ -14,7 +14,7 @@ from typing import Any
 
 from . import timers
 from .belief import Belief, Lost
-from .call import DEADLINE_SECONDS
+from .call import DEADLINE_SECONDS, SentAttempt
 from .channel import Channel
 from .clock import SECOND
 from .key import Key, Keys
@@ -33,7 +33,9 @@ _log = logging.getLogger("tenure")
 class Grant:
     """Any thread may call `lost`, `remaining` and `error`. The rest runs on the session's loop."""
 
-    def __init__(self, channel: Channel, keys: Keys, key: Key, belief: Belief) -> None:
+    def __init__(
+        self, channel: Channel, keys: Keys, key: Key, belief: Belief, starts: bool = True
+    ) -> None:
         self.channel, self.key, self.belief = channel, key, belief
         #: When belief began, in holder time.
         self.began = channel.clock.now()
@@ -68,7 +70,9 @@ class Grant:
         self._extend_started = 0
         #: The task that extends the grant. A short hold ends before a timer starts that task.
         self._keeper: asyncio.Task[None] | None = None
-        self._start()
+        self._cancel_start: Callable[[], object] = lambda: None
+        if starts:
+            self._start()
 
     @property
     def ttl(self) -> float:
@@ -243,7 +247,11 @@ class Grant:
         self._warn_of_doom()
 
     async def _send_end(
-        self, verb: str, fields: Fields, after: asyncio.Task[Any] | None
+        self,
+        verb: str,
+        fields: Fields,
+        after: asyncio.Task[Any] | None,
+        first: SentAttempt | None = None,
     ) -> TenureError | None:
         body = self.key.body(self.belief.token)
         cooldown_end = self.channel.after(fields.get("cooldown_ms", 0) / 1_000)
@@ -251,7 +259,7 @@ class Grant:
         try:
             if after is not None:
                 await asyncio.wait([after])
-            await self._call_end(verb, fields, cooldown_end)
+            await self._call_end(verb, fields, cooldown_end, first)
             retry = None
         except Refused as no:
             # The extends stop before the release, so an expiry in between is no loss.
@@ -276,7 +284,9 @@ class Grant:
             self._keys.leave(self.key, retry)
         return None
 
-    async def _call_end(self, verb: str, fields: Fields, cooldown_end: int) -> None:
+    async def _call_end(
+        self, verb: str, fields: Fields, cooldown_end: int, first: SentAttempt | None
+    ) -> None:
         body, ttl = self.key.body(self.belief.token) | fields, self.ttl
         ends = self.channel.after(DEADLINE_SECONDS)
         if fields.get("cooldown_ms"):
@@ -288,7 +298,8 @@ class Grant:
             with self.channel.links.urging(ttl), waiting:
                 await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
         else:
-            await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
+            ends = first.sent_at + int(DEADLINE_SECONDS * SECOND) if first else ends
+            await self.channel.call(verb, body, ttl=ttl, ends=ends, first=first).run()
 
     async def _watch_margin(self) -> None:
         while self.channel.until(self.safe_until - self._margin):

@@ -1,7 +1,7 @@
 """Guards: the program's handles for leases that the session holds and extends."""
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import datetime
 from unicodedata import normalize
 
@@ -38,6 +38,8 @@ class Guard(Holding):
         self.scheduled_at: datetime | None = None
         self._grant = grant
         self._value_lock = asyncio.Lock()
+        #: Returns the guard of `tenure.sync` that wraps this one, while that exists.
+        self._wrapper: Callable[[], object] = lambda: None
 
     @property
     def ttl(self) -> float:

@@ -130,7 +130,7 @@ class Holding:
             grant.settle()
 
     async def __aenter__(self) -> Self:
-        block = self._open_block()
+        block = self._open_block(self._new_block())
         block.task = asyncio.current_task()
         if block.task is not None:
             for grant in self._grants:
@@ -143,7 +143,7 @@ class Holding:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        block = self._close_block()
+        block = self._close_block(self._current_block())
         error = self._failure(block, error)
         loss = await self._finish(block, error)
         if loss is not None and error is None and self._has_handled_loss(block):
@@ -201,11 +201,16 @@ class Holding:
         """Further fields for the release after a block that ended with this exception."""
         return {}
 
-    def _open_block(self) -> Block:
+    def _own_blocks(self) -> list[Block]:
+        return [block for block in blocks.enclosing(self._grants[0]) if block in self._blocks]
+
+    def _new_block(self) -> Block:
+        is_inner = self._blocks and self._own_blocks()
+        return Block(self._grants, releases=not (is_inner or self._is_borrowed))
+
+    def _open_block(self, block: Block) -> Block:
         if self._is_finished:
             self.ensure_held()  # Unlike a lock, a guard does not take its lease again.
-        is_inner = any(outer in self._blocks for outer in blocks.enclosing(self._grants[0]))
-        block = Block(self._grants, releases=not (is_inner or self._is_borrowed))
         self._is_borrowed = False
         self._blocks.append(block)
         blocks.enter(block)
@@ -214,10 +219,12 @@ class Holding:
                 grant.owner = None
         return block
 
-    def _close_block(self) -> Block:
-        own = [block for block in blocks.enclosing(self._grants[0]) if block in self._blocks]
+    def _current_block(self) -> Block:
+        own = self._blocks if len(self._blocks) == 1 else self._own_blocks()
         # A framework may enter a block in one task or thread, and leave it in another.
-        block = own[-1] if own else next(iter(self._blocks), Block(self._grants, releases=True))
+        return own[-1] if own else next(iter(self._blocks), Block(self._grants, releases=True))
+
+    def _close_block(self, block: Block) -> Block:
         self._blocks = [other for other in self._blocks if other is not block]
         block.is_open = False
         if block.task is not None:

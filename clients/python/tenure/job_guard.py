@@ -136,8 +136,8 @@ class JobGuard(Guard):
         with super()._working(cancel, task), self._listening(on_change, with_doom=True):
             yield
 
-    def _open_block(self) -> Block:
-        block = super()._open_block()
+    def _open_block(self, block: Block) -> Block:
+        super()._open_block(block)
         self._sigterm_watches[block] = SigtermWatch()
         return block
 

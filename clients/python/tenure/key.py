@@ -134,6 +134,15 @@ class Keys:
         key.has_late_grant = False
         return key
 
+    def enter(self, key: Key) -> None:
+        """Like `reserve`, for a busy key with a new instance."""
+        self._shared.setdefault((key.namespace, key.name), key)
+
+    def is_in_cleanup(self, lease: tuple[str, str]) -> bool:
+        """Whether a new claim may have to wait for an earlier key, or to use it. Thread-safe."""
+        key = self._shared.get(lease)
+        return key is not None and not key.busy
+
     def leave(self, key: Key, release: Fields | None) -> None:
         """Starts the cleanup. `release` is the call for a grant that may still exist."""
         if self._channel.links.closed:

@@ -109,9 +109,13 @@ class Lifecycle(Queries):
 
     @property
     def _state(self) -> State:
-        states = self._states.setdefault(process(), {})
         endpoints = self._default_endpoints
-        server = None if endpoints is None else kit.replacement(endpoints, states)
+        if endpoints is None or not kit.running:
+            return self._state_for(None)
+        return self._state_for(kit.replacement(endpoints, self._states.get(process(), {})))
+
+    def _state_for(self, server: kit.Kit | None) -> State:
+        states = self._states.setdefault(process(), {})
         if (state := states.get(server)) is not None:
             return state
         # The clock is new too, because a thread of the parent may own its lock.

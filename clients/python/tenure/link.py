@@ -7,7 +7,9 @@ only sign of the grant, so a link stays open while a claim on it is unanswered.
 """
 
 import asyncio
+import contextlib
 import functools
+import itertools
 import json
 import socket as sockets
 from collections.abc import Callable
@@ -77,9 +79,13 @@ class Link:
         self.addresses = 0
         #: Why it accepts no more calls.
         self.cause: str | None = None
-        self._socket, self._lost, self._going = socket, lost, going
+        self.socket, self._lost, self._going = socket, lost, going
         self.silence = SilenceDetector(socket, lambda: silent(self))
+        #: The frame numbers. The pooled connections of `tenure.sync` share them.
+        self.frames = itertools.count(1)
         self._last = 0
+        #: For each adopted frame, the function that sends a message on its connection.
+        self._adopted: dict[int, Callable[[str], None]] = {}
         self._pending: dict[int, asyncio.Future[Reply]] = {}
         #: Wakes the task that is in `await_reply`, by frame.
         self._waiters: dict[int, asyncio.Future[None]] = {}
@@ -169,7 +175,7 @@ class Link:
     # No call may be sent before the member has identified its cluster.
     async def _greet(self) -> None:
         _, welcome = self.send("hello", HELLO)
-        self._socket.deliver_to(self._receive)
+        self.socket.deliver_to(self._receive)
         reply = await welcome
         if reply is None:
             raise ConnectionError(self.cause)
@@ -181,13 +187,36 @@ class Link:
 
     def send(self, verb: str, body: dict[str, Any]) -> tuple[int, asyncio.Future[Reply]]:
         """Sends a call. Returns its number and its future reply."""
-        future: asyncio.Future[Reply] = self._socket.loop.create_future()
-        frame = self._post({verb: body})
+        return self._expect(self._post({verb: body}), verb, body)
+
+    def adopt(
+        self, frame: int, verb: str, body: dict[str, Any], post: Callable[[str], None], age: float
+    ) -> tuple[int, asyncio.Future[Reply]]:
+        """Like `send`, for a call that left `age` seconds ago on another connection to this
+        member. That connection passes its messages to `take`, and finally calls `end_relay`."""
+        self._adopted[frame] = post
+        return self._expect(frame, verb, body, age)
+
+    def retry(self, frame: int) -> None:
+        """Makes a call send another attempt. `listen` still gets the reply to this one."""
+        self._answer(frame, None)
+
+    def end_relay(self, frame: int) -> None:
+        """The connection of an adopted frame is closed."""
+        del self._adopted[frame]
+        self._cancels = {cancel: one for cancel, one in self._cancels.items() if one != frame}
+        self._notify_listener(frame, None)
+        self.retry(frame)
+
+    def _expect(
+        self, frame: int, verb: str, body: dict[str, Any], age: float = 0.0
+    ) -> tuple[int, asyncio.Future[Reply]]:
+        future: asyncio.Future[Reply] = self.socket.loop.create_future()
         self._pending[frame] = future
         if verb in STANDING:
             self._standing.add(frame)
-        if verb in ("acquire", "wait"):
-            self.silence.expect(frame)
+        if verb in ("acquire", "wait") and self.cause is None:
+            self.silence.expect(frame, age)
         if verb == "watch":
             self._streams[frame] = Stream()
         if verb == "claim":
@@ -199,7 +228,7 @@ class Link:
     async def await_reply(self, frame: int, seconds: float) -> None:
         """Waits for a pending reply for at most `seconds`, and at most `timers.STEP_SECONDS`.
         `asyncio.wait` would resume the caller one iteration of the loop later."""
-        waiter = self._waiters[frame] = self._socket.loop.create_future()
+        waiter = self._waiters[frame] = self.socket.loop.create_future()
         cancel = self._timer.call_within(seconds, functools.partial(timers.wake, waiter))
         try:
             await waiter
@@ -210,8 +239,7 @@ class Link:
     def listen(self, frame: int) -> asyncio.Future[Reply]:
         """The reply to a call that was just sent, even if it comes after `forget` or `leave`. None
         means that no reply can come any more."""
-        self._listeners[frame] = self._socket.loop.create_future()
-        return self._listeners[frame]
+        return self._listeners.setdefault(frame, self.socket.loop.create_future())
 
     async def await_listeners(self) -> None:
         """Waits until the futures of `listen` have their results."""
@@ -229,7 +257,9 @@ class Link:
         # A forked child must not write to its parent's connection.
         if frame in self._standing and self._process == process():
             self._standing.discard(frame)
-            self._cancels[self._post({"cancel": {"id": frame}})] = frame
+            with contextlib.suppress(OSError):  # The connection of an adopted frame has broken.
+                cancel = self._post({"cancel": {"id": frame}}, self._adopted.get(frame))
+                self._cancels[cancel] = frame
 
     def stream(self, frame: int) -> Stream:
         """The events of the watch with this number. If the watch has ended, they end at once."""
@@ -289,35 +319,35 @@ class Link:
 
     # The library's own timeout never fires while a test freezes the time.
     async def _close_socket(self) -> None:
-        cancel = timers.call_later(CLOSE_SECONDS, self._socket.transport.abort)
-        await self._socket.close()
+        cancel = timers.call_later(CLOSE_SECONDS, self.socket.transport.abort)
+        await self.socket.close()
         cancel()
 
-    def _post(self, call: dict[str, Any]) -> int:
-        self._last += 1
-        self._socket.post(json.dumps({"id": self._last, "call": call}))
+    def _post(self, call: dict[str, Any], post: Callable[[str], None] | None = None) -> int:
+        self._last = next(self.frames)
+        (post or self.socket.post)(json.dumps({"id": self._last, "call": call}))
         return self._last
 
     async def _await_close(self) -> None:
         try:
             # The socket delivers all messages by itself, so this only reports the close.
-            await self._socket.recv()
+            await self.socket.recv()
         except ConnectionClosedOK:
-            self.lose(f"closed by the server {self._socket.close_reason or ''}".strip())
+            self.lose(f"closed by the server {self.socket.close_reason or ''}".strip())
         except (OSError, WebSocketException) as error:
             self.lose(str(error))
 
     def _receive(self, message: bytearray) -> None:
         try:
             if self.is_open():
-                self._take(_decoder.decode(message.decode()))
+                self.take(decoder.decode(message.decode()))
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             self.lose(f"a frame that cannot be read: {error!r}")
 
     async def _ping(self, within: float) -> None:
         try:
             async with timers.timeout_in_ticks(within):
-                await (await self._socket.ping())
+                await (await self.socket.ping())
         except (OSError, WebSocketException):
             self.leave("no response to a ping")
             for frame in list(self._pending):
@@ -328,12 +358,13 @@ class Link:
     # The library's own pings would close a link that must stay open for a claim.
     async def _keep_alive(self) -> None:
         while self.cause is None:
-            read_at = self._socket.read_at
+            read_at = self.socket.read_at
             await timers.sleep(max(0, read_at + PING_INTERVAL_SECONDS - native.monotonic()))
-            if self._socket.read_at == read_at:
+            if self.socket.read_at == read_at:
                 await self._ping(PING_TIMEOUT_SECONDS)
 
-    def _take(self, frame: dict[str, Any]) -> None:
+    def take(self, frame: dict[str, Any]) -> None:
+        """Handles a message of the member."""
         push = frame.get("push", {})
         if "reply" in frame:
             reply = frame["reply"]
@@ -405,4 +436,4 @@ def u64s_read(fields: dict[str, Any]) -> dict[str, Any]:
     return fields
 
 
-_decoder = json.JSONDecoder(object_hook=u64s_read)
+decoder = json.JSONDecoder(object_hook=u64s_read)

@@ -135,6 +135,16 @@ class Links:
         return self._belonging.cluster is not None
 
     @property
+    def cluster(self) -> str | None:
+        """The id of the session's cluster. Thread-safe."""
+        return self._belonging.cluster
+
+    def settled(self) -> Link | None:
+        """The current link, unless its member has asked the session to move. Thread-safe."""
+        link = self._current
+        return link if link and link.away_after is None and not self.is_closed else None
+
+    @property
     def is_connected(self) -> bool:
         """Whether the session has a link now. Thread-safe."""
         return self._current is not None and not self.closed

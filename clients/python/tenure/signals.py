@@ -42,10 +42,11 @@ def is_clean_exit(error: BaseException | None) -> bool:
 
 def is_from_signal(error: BaseException) -> bool:
     """Whether a signal has caused an exception in the `chain` of this one."""
-    return any(map(_is_raised_by_handler, chain(error)))
+    return any(map(is_raised_by_handler, chain(error)))
 
 
-def _is_raised_by_handler(error: BaseException) -> bool:
+def is_raised_by_handler(error: BaseException) -> bool:
+    """Whether a signal has caused this exception itself."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     # `gevent.signal_handler` passes no frame. The hub throws its exit into the main greenlet.
     modules = (frame.f_globals.get("__name__") for frame in frames)

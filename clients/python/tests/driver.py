@@ -439,6 +439,8 @@ class Driver:
 async def main() -> None:
     if os.environ.get("DRIVER_PATCH") == "fakes":
         importlib.import_module("freezegun").freeze_time().start()
+    if path := os.environ.get("DRIVER_PATH"):
+        importlib.import_module("driver_paths").choose(path)
     api: Any = tenure.sync if IS_SYNC else tenure
     session = api.open() if os.environ.get("DRIVER_OPEN") == "1" else api.connect()
     driver = Driver(session)

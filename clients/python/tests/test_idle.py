@@ -17,7 +17,7 @@ class IdleLink(SessionTest):
 
         async def record(self: link.Link, within: float) -> None:
             if within == link.PING_TIMEOUT_SECONDS:
-                silences.append(native.monotonic() - self._socket.read_at)
+                silences.append(native.monotonic() - self.socket.read_at)
             await ping(self, within)
 
         self.enterContext(mock.patch.object(link, "PING_INTERVAL_SECONDS", 0.2))

@@ -10,6 +10,9 @@ asyncio API, which runs on the background thread.
 Modules:
     session, guard, watch  blocking wrappers of the asyncio classes
     election, schedule     the same, and they run the work in the calling thread
+    short, take, young     short locks, which the calling thread takes and releases by itself
+    exchange               the attempts that it sends for them
+    pool, connection       their connections
     green                  reaches a thread, or a greenlet of gevent
     runner                 the background thread and its event loop
     interrupt              raises an exception in a thread, to cancel its work

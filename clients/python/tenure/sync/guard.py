@@ -8,12 +8,12 @@ from datetime import timedelta
 from types import TracebackType
 from typing import ParamSpec, Self, TypeVar
 
-from .. import blocks, guard, holding
+from .. import blocks, guard, holding, signals
 from ..arguments import Duration
 from ..belief import Lost
 from ..blocks import Block
 from ..job_guard import JobGuard
-from ..outcome import Unavailable
+from ..outcome import TenureError, Unavailable
 from . import green, shutdown
 from .interrupt import Interruption, cancelled_calls
 from .runner import Runner, reject_event_loop
@@ -104,11 +104,17 @@ class Holding:
         self._inner._on_loss(start)
 
     def __enter__(self) -> Self:
-        reject_event_loop()
-        if self._has_ended():
-            self.ensure_held()
-        self._runner.blocks[self._inner._open_block()] = green.caller()
-        return self
+        block = None
+        try:
+            reject_event_loop()
+            if self._has_ended():
+                self.ensure_held()
+            block = self._inner._new_block()
+            self._runner.blocks[self._inner._open_block(block)] = green.caller()
+            return self
+        except BaseException as error:
+            self._end_if_interrupted(error, block or self._inner._new_block())
+            raise
 
     def __exit__(
         self,
@@ -116,20 +122,49 @@ class Holding:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        block = self._inner._close_block()
-        self._check_thread()
-        error = self._inner._failure(block, error)
+        block = None
         try:
-            loss = self._runner.call(lambda: self._inner._finish(block, error), is_release=True)
-        except Unavailable:  # The session is closed or inherited.
-            loss = self._inner._loss()
-        finally:
-            self._runner.leave(block)
+            block = self._inner._current_block()
+            self._inner._close_block(block)
+            self._check_thread()
+            error = self._inner._failure(block, error)
+            loss = self._finish(block, error)
+        except BaseException as interruption:
+            self._end_if_interrupted(interruption, block or self._inner._current_block())
+            raise
         if loss is not None:
             loss.raise_or_note(error)
 
     def __repr__(self) -> str:
         return repr(self._inner)
+
+    def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
+        try:
+            if block.releases and self._release_young():
+                self._inner._is_finished = True
+                return None
+            return self._runner.call(lambda: self._inner._finish(block, error), is_release=True)
+        except Unavailable:  # The session is closed or inherited.
+            return self._inner._loss()
+        finally:
+            self._runner.leave(block)
+
+    def _release_young(self) -> bool:
+        reject_event_loop()
+        return self._runner.short_locks.release(self._inner._grants[0])
+
+    # After an exception such as KeyboardInterrupt, no other code would release a plain lock.
+    def _end_if_interrupted(self, error: BaseException, block: Block) -> None:
+        async def release() -> None:
+            with contextlib.suppress(Unavailable):
+                await self._inner._give_up("release", {})
+
+        is_interrupted = not isinstance(error, Exception) or signals.is_raised_by_handler(error)
+        if is_interrupted and not isinstance(self._inner, JobGuard):
+            self._inner._close_block(block)
+            if block.releases:
+                self._runner.soon(lambda: self._inner._channel.spawn(release()))
+            self._runner.leave(block)
 
     def _wait(self, event: Callable[[], Awaitable[Lost]], timeout: Duration | None) -> None:
         limit = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
@@ -202,7 +237,14 @@ class Guard(Holding):
 
     def release(self, *, cooldown: Duration = 0) -> None:
         """Ends the grant. No client can claim the lease for `cooldown` seconds."""
-        self._give_up(lambda: self._inner.release(cooldown=cooldown))
+        try:
+            is_plain = type(cooldown) is int and cooldown == 0
+            if self._inner._needs_ending() and not (is_plain and self._release_young()):
+                self._runner.call(lambda: self._inner.release(cooldown=cooldown), is_release=True)
+        except BaseException as error:
+            if not cooldown:
+                self._end_if_interrupted(error, Block(self._inner._grants, releases=True))
+            raise
 
     def done(self) -> None:
         """Ends a job as a success, for programs without a `with` block."""

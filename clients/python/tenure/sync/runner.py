@@ -21,12 +21,12 @@ from ..links import CLOSED, inherited
 from ..outcome import Unavailable
 from ..session import Session
 from . import green, shutdown
+from .exchange import WAKE_SECONDS
+from .short import ShortLocks
 
 Result = TypeVar("Result")
 
-#: A waiting thread wakes up this often, because only then can it receive an interruption.
-WAKE_SECONDS = 0.1
-#: Above this number of waiting threads, the interval grows with the square of their number. Threads
+#: Above this number of waiting threads, WAKE_SECONDS grows with the square of their number. Threads
 #: that wake up together compete for the GIL, and would starve the session's thread.
 WAITERS_FEW = 50
 
@@ -48,6 +48,7 @@ class Runner:
 
     def __init__(self, session: Session) -> None:
         self.session = session
+        self.short_locks = ShortLocks(session, self.soon)
         #: The open blocks of the session's guards, and the threads that entered them.
         self.blocks: dict[Block, threading.Thread] = {}
         #: The running calls of `lead`, and their threads.
@@ -162,6 +163,7 @@ class Runner:
         if self.is_inherited():
             return
         closer, deadline = threading.current_thread(), native.monotonic() + CLOSE_SECONDS
+        self.short_locks.stop()
         # The work itself, or a signal handler on top of it, cannot wait for the work's end.
         is_working = self._is_working(closer) or self._stop_own_blocks(closer)
         if is_working:
@@ -231,9 +233,14 @@ class Runner:
         return True
 
     def _is_busy(self, closer: threading.Thread) -> bool:
-        return bool(self._leaders or self.busy_threads() - {closer} or self._job_grants(closer))
+        threads = self.busy_threads() | {one.thread for one in self.short_locks.exchanges.copy()}
+        return bool(self._leaders or threads - {closer} or self._job_grants(closer))
 
     def _begin_stop(self, closer: threading.Thread, stop: asyncio.Event) -> None:
+        # A signal handler may close the session on top of its thread's own exchange.
+        for exchange in self.short_locks.exchanges.copy():
+            if exchange.thread is closer:
+                self.short_locks.abandon(exchange)
         working = self.busy_threads() - {closer}
         for block, thread in self.blocks.copy().items():
             if thread in working:

@@ -2,23 +2,26 @@
 session, so the two cannot differ."""
 
 import asyncio
+import contextlib
 import functools
 import weakref
 from collections.abc import Awaitable, Callable
 from ssl import SSLContext
-from typing import Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from .. import guard, session, watch
 from ..arguments import Duration
 from ..fork import Process, process
 from ..holding import Holding
 from ..namespace import DynamicNamespace
+from ..outcome import Unavailable
 from ..schedule import Schedule
 from ..settings import Endpoints
 from .election import Election
 from .guard import Guard, Guards, check_function
 from .runner import Runner, reject_event_loop
 from .schedule import run_schedule
+from .take import Take, prepare
 from .watch import Watcher
 
 Arguments = ParamSpec("Arguments")
@@ -59,22 +62,38 @@ def _wrapped(
     method: Callable[Concatenate[session.Session, Arguments], Awaitable[Inner]],
     wrap: Callable[["Session", Inner], Result],
     connects: bool = True,
+    short_verb: str | None = None,
 ) -> Callable[Concatenate["Session", Arguments], Result]:
     """The blocking form of a method. `wrap` converts its result. `Runner.call` describes
-    `connects`."""
+    `connects`. With `short_verb`, the call can be a short lock."""
 
     def call(self: "Session", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-        inner, began = self._inner, 0
+        inner, runner, began = self._inner, self._runner, 0
+        take: Take | None = None
+        result: Any = None
 
-        async def work() -> Inner:
-            nonlocal began
+        async def work() -> Any:
+            nonlocal began, result
             began = inner.clock.now()
-            return await method(inner, *args, **kwargs)
+            result = (take and await take.resume()) or await method(inner, *args, **kwargs)
+            return result
 
-        def discard(result: Inner) -> None:
-            _discard(result, began)
+        def discard(_: object = None) -> None:
+            with contextlib.suppress(Unavailable):  # The session is closed.
+                _discard(result, began)
 
-        return wrap(self, self._runner.call(work, discard=discard, connects=connects))
+        if short_verb and len(args) == 1:
+            reject_event_loop()
+            take = prepare(runner.short_locks, short_verb, args[0], kwargs)
+        try:
+            young: Any = take and take.begin()
+            return wrap(self, young or runner.call(work, discard=discard, connects=connects))
+        except BaseException:
+            if take is not None:
+                take.abandon()
+            if result is not None:
+                runner.soon(discard)
+            raise
 
     functools.update_wrapper(call, method)
     return call
@@ -105,9 +124,6 @@ class Session:
     def __init__(self, inner: session.Session) -> None:
         self._inner = inner
         self._runners: dict[Process, Runner] = {process(): Runner(inner)}
-        #: Lets `reuse` return the same wrapper.
-        self._guards: weakref.WeakValueDictionary[guard.Guard, Guard]
-        self._guards = weakref.WeakValueDictionary()
 
     @property
     def _runner(self) -> Runner:
@@ -115,7 +131,13 @@ class Session:
         return runner or self._runners.setdefault(process(), Runner(self._inner))
 
     def _wrap_guard(self, inner: guard.Guard) -> Guard:
-        return self._guards.setdefault(inner, Guard(self._runner, inner))
+        # `reuse` returns the same wrapper. A weak dictionary would run a callback at the end of
+        # each guard, and Python drops a KeyboardInterrupt that arrives in such a callback.
+        wrapper = inner._wrapper()
+        if not isinstance(wrapper, Guard):
+            wrapper = Guard(self._runner, inner)
+            inner._wrapper = weakref.ref(wrapper)
+        return wrapper
 
     def _wrap_guards(self, inner: guard.Guards) -> Guards:
         return Guards(self._runner, inner, [self._wrap_guard(one) for one in inner.values()])
@@ -123,8 +145,8 @@ class Session:
     def _wrap_watcher(self, inner: watch.Watcher) -> Watcher:
         return Watcher(self._runner, inner)
 
-    hold = _wrapped(session.Session.hold, _wrap_guard)
-    claim = _wrapped(session.Session.claim, _wrap_guard)
+    hold = _wrapped(session.Session.hold, _wrap_guard, short_verb="acquire")
+    claim = _wrapped(session.Session.claim, _wrap_guard, short_verb="claim")
     once = _wrapped(session.Session.once, _wrap_guard, connects=False)
     once_each = _wrapped(session.Session.once_each, _wrap_guard, connects=False)
     once_for = _wrapped(session.Session.once_for, _wrap_guard, connects=False)

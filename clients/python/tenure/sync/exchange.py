@@ -1,0 +1,89 @@
+"""The attempts that a caller's thread sends for one take or one release of a short lock."""
+
+import asyncio
+import json
+import threading
+from collections.abc import Callable
+
+from .. import signals
+from ..call import NOT_AFTER_MARGIN_MS, SentAttempt
+from ..channel import Channel
+from ..clock import MS, SECOND
+from ..link import Reply
+from ..outcome import Verdict, is_unauthenticated, judge
+from ..results import Fields
+from .connection import FAILURES, Connection
+from .pool import Pool
+
+#: The loop adopts an attempt or a hold of this age, in ns.
+ADOPT_AFTER = SECOND // 2
+#: A waiting thread wakes up this often, because only then can it receive an interruption.
+WAKE_SECONDS = 0.1
+
+
+class Exchange:
+    """The loop can continue it from any point at which the caller has stopped."""
+
+    def __init__(self, channel: Channel, pool: Pool, is_stopping: Callable[[], bool]) -> None:
+        self.thread = threading.current_thread()
+        self.connection: Connection | None = None
+        #: When the latest attempt was sent, in holder time.
+        self.sent_at = 0
+        self._channel, self._pool, self._is_stopping = channel, pool, is_stopping
+        #: The frame number, verb, body and further fields of that attempt.
+        self._attempt: tuple[int, str, Fields, Fields] | None = None
+
+    def ask(self, verb: str, body: Fields, extra: Fields) -> tuple[Verdict, Fields]:
+        """Sends an attempt, and blocks for its reply. A retry would not repeat `extra`."""
+        connection, clock = self.connection, self._channel.clock
+        if connection is None or self._is_stopping():
+            return Verdict.AGAIN, {}
+        frame = next(connection.link.frames)
+        connection.clear()
+        self.sent_at = clock.now()
+        self._attempt = (frame, verb, body, extra)
+        left = min(ADOPT_AFTER, extra.get("deadline_ms", ADOPT_AFTER) * MS)
+        until = self.sent_at + left
+        try:
+            connection.post(json.dumps({"id": frame, "call": {verb: body | extra}}))
+            while left > 0 and connection.has_sent():
+                if connection.is_readable(min(left / SECOND, WAKE_SECONDS)):
+                    reply = connection.read_reply(frame)
+                    if is_unauthenticated(reply):  # The loop may find a newer credential.
+                        break
+                    if "released" in reply:
+                        self._channel.links.responses.record((clock.now() - self.sent_at) / SECOND)
+                    return judge(verb, body, reply, None, self.sent_at)
+                left = 0 if self._is_stopping() else until - clock.now()
+        except FAILURES as error:
+            if signals.is_raised_by_handler(error):  # Such as the TimeoutError of an alarm.
+                raise
+        return Verdict.DOUBT, {}
+
+    def finish(self) -> None:
+        """The latest attempt has a definite reply, so the connection can serve another caller."""
+        connection, self.connection = self.connection, None
+        if connection is not None:
+            self._pool.put(connection)
+
+    def hand_over(self) -> SentAttempt | None:
+        """On the loop: gives up the connection, and returns its attempt, if that has left."""
+        connection, self.connection = self.connection, None
+        if connection is None:
+            return None
+        attempt = self._attempt if connection.has_sent() else None
+        # The loop sends its own confirmation, which is safe to repeat.
+        if attempt is None or attempt[1] == "extend" or self._channel.links.closed:
+            self._pool.discard(connection)
+            return None
+        frame, verb, body, extra = attempt
+        age = self._channel.clock.now() - self.sent_at
+        self._pool.pause()  # Otherwise each long wait or error would cost a handshake.
+
+        def resume() -> tuple[int, asyncio.Future[Reply]]:
+            relay = asyncio.create_task(connection.relay(frame, verb == "acquire"))
+            relay.add_done_callback(lambda _: self._pool.discard(connection))
+            return connection.link.adopt(frame, verb, body | extra, connection.post, age / SECOND)
+
+        not_after = self.sent_at + (extra.get("deadline_ms", 0) + NOT_AFTER_MARGIN_MS) * MS
+        return SentAttempt(connection.link, body, self.sent_at, not_after, resume)
