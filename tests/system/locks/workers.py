@@ -13,6 +13,9 @@ CHECKOUT   Node.js loads Tenure's client from there.
 
 Each worker uses its library's waiting call and default ttl. Except for Redisson, the libraries for
 Redis have no default ttl, and get Tenure's 15 s.
+
+For `waitaof`, a worker sends each write in one pipeline with WAIT and WAITAOF. Without WAIT, a
+replica can respond before its sync, and a lone client waits up to a second for the next report.
 """
 
 import contextlib

@@ -48,6 +48,8 @@ func connectPrimary(ctx context.Context) cycle {
 	write := func(command ...any) {
 		pipeline := client.Pipeline()
 		pipeline.Do(ctx, command...)
+		// ../workers.py explains why WAIT comes first.
+		pipeline.Do(ctx, "WAIT", 1, 0)
 		pipeline.Do(ctx, "WAITAOF", 1, 1, 0)
 		if _, err := pipeline.Exec(ctx); err != nil {
 			log.Fatal(command, err)

@@ -69,6 +69,8 @@ async fn write(
 ) -> Result<()> {
     let mut pipeline = redis::pipe();
     pipeline.cmd(command).arg(arguments);
+    // `../../workers.py` explains why WAIT comes first.
+    pipeline.cmd("WAIT").arg((1, 0)).ignore();
     pipeline.cmd("WAITAOF").arg((1, 1, 0)).ignore();
     let (is_done,): (bool,) = pipeline.query_async(primary).await?;
     assert!(is_done, "{command} was refused");
