@@ -1,6 +1,6 @@
-// Package tenure provides locks and leader election on the leases of a Tenure cluster.
+// Package tenure provides locks, leader election and scheduled jobs on the leases of a Tenure cluster.
 //
-//	client, err := tenure.Connect(ctx, tenure.Config{})
+//	client, err := tenure.Open(tenure.Config{})
 //	if err != nil {
 //		return err
 //	}
@@ -14,9 +14,16 @@
 // holder. A process can still pause between a check and a write, so show [Lease.Token] to every
 // resource that the lease protects.
 //
-// A scheduled job uses [Client.OnceEach].
+// [Election.Lead] runs work on one replica of a service at a time:
 //
-// A service with replicas uses [Open] and [Election.Lead]. Package tenure/tenuretest helps to test it.
+//	election := tenure.NewElection(client, "billing/leader", tenure.WithRestartAfter(5*time.Second))
+//	return election.Lead(ctx, serve)
+//
+// [Client.Schedule] runs each occurrence of a job on one of the replicas:
+//
+//	return client.Schedule(ctx, "nightly", "0 3 * * *", "Europe/London", backUp, tenure.WithAttempts(4))
+//
+// Package tenure/tenuretest helps to test such programs.
 //
 // All methods are safe for concurrent use. Goroutines that lock one name wait in the cluster's
 // queue, as separate processes do.

@@ -38,6 +38,8 @@ func NewElection(client *Client, name string, opts ...Option) *Election {
 // Campaign waits until this candidate leads, and publishes value, such as its address. The term
 // ends with the context of the returned lease. If the candidate already leads, Campaign only
 // publishes the value.
+//
+// Prefer [Election.Lead], which also campaigns again after a loss.
 func (e *Election) Campaign(ctx context.Context, value string) (*Lease, error) {
 	if err := e.beginCampaign(); err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ type Work func(ctx context.Context, lease *Lease) error
 //
 // Leases are not reentrant. If ctx is derived from the context of the same lease, Lock returns
 // [ErrInvalid] instead of waiting forever. An independent task needs an unrelated context.
+//
+// Prefer [Client.Do], unless the lease must outlive one function.
 func (c *Client) Lock(ctx context.Context, name string, opts ...Option) (*Lease, error) {
 	o, err := c.options([]string{name}, opts)
 	if err = cmp.Or(err, o.rejectWorkOptions()); err != nil {

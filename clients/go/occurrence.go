@@ -32,6 +32,8 @@ type Occurrence struct {
 //
 // By default, it waits for at most one unit, for the leases and for the cluster alike. The cluster
 // remembers a success for ten units, and at least an hour.
+//
+// Prefer [Client.Schedule], which does not guess the occurrence from the time of the call.
 func (c *Client) OnceEach(ctx context.Context, name string, unit Unit, job Job, opts ...Option) (Occurrence, error) {
 	now := time.Now()
 	key, err := unit.key(now)

@@ -10,7 +10,7 @@ import (
 
 // Once runs a job on only one of the machines that call it, and reports whether it ran here. After
 // a success, Once returns false and nil for 90% of the period, counted from the start of that run.
-// That is a minimum spacing: a late run cancels the next one. For a schedule, use [Client.Schedule].
+// That is a minimum spacing: a late run cancels the next one.
 //
 // While the job runs elsewhere or the cluster is unreachable, Once waits for at most 0.9 periods. If
 // that job succeeds, Once returns false and nil. If it fails, panics or returns after its context
@@ -23,6 +23,8 @@ import (
 // The errors are those of [Client.OnceFor]. Once needs cluster version 3.
 // If period exceeds the namespace's limit for the cooldown of a release, Once does not start the
 // job, and returns [ErrInvalid].
+//
+// Prefer [Client.Schedule], where a late run does not cancel the next one.
 func (c *Client) Once(ctx context.Context, name string, period time.Duration, job Work, opts ...Option) (ran bool, err error) {
 	began, validity := clock.Now(), period-period/10
 	o, err := c.options([]string{name}, opts)

@@ -55,12 +55,18 @@ export function open(options: ConnectOptions = {}): Client {
 /**
  * Uses the leases of one namespace in one cluster. Tasks that lock one name wait in the cluster's
  * queue, as separate processes do. Leases are not reentrant.
+ *
+ * Use `withLock` for a lock, `election(name).lead` for a leader, and `schedule` for a job.
  */
 export class Client implements AsyncDisposable {
   /** @internal */
   constructor(private readonly session: Session) {}
 
-  /** Waits for a lease in a first-come, first-served queue, also through outages of the cluster. */
+  /**
+   * Waits for a lease in a first-come, first-served queue, also through outages of the cluster.
+   *
+   * Prefer `withLock`, unless the lease must outlive one function.
+   */
   lock(name: string, options: LockOptions = {}): Promise<Lease> {
     return this.session.call(async () => new HeldLease(await this.take(name, options)));
   }
@@ -123,6 +129,8 @@ export class Client implements AsyncDisposable {
    *
    * By default, the call waits for at most one unit, for the leases and for the cluster alike. The
    * cluster remembers a success for ten units, and at least an hour.
+   *
+   * Prefer `schedule`, which does not guess the occurrence from the time of the call.
    */
   onceEach<T>(name: string, options: OnceEachOptions, job: Job<T>): Promise<OccurrenceResult<T>> {
     return this.session.call(() =>
@@ -149,7 +157,7 @@ export class Client implements AsyncDisposable {
   /**
    * Runs a job on only one of the machines that call this. After a success, the job is skipped for
    * 90% of the period, counted from the start of that run. That is a minimum spacing: a late run
-   * cancels the next one. For a schedule, use `schedule`. Needs cluster version 3.
+   * cancels the next one. Needs cluster version 3.
    *
    * While the job runs elsewhere or the cluster is unreachable, the call waits for at most 0.9
    * periods. If that job throws or loses its lease, the next caller runs it. A crash between the
@@ -160,6 +168,8 @@ export class Client implements AsyncDisposable {
    *
    * If the period exceeds the namespace's limit for the cooldown of a release, the call rejects
    * with a `UsageError`, and does not start the job.
+   *
+   * Prefer `schedule`, where a late run does not cancel the next one.
    */
   once<T>(name: string, options: OnceOptions, job: Work<T>): Promise<OnceResult<T>> {
     return this.session.call(() => runOnce(this.session, parseName("name", name), options, job));

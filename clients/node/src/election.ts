@@ -65,6 +65,8 @@ export class Election {
   /**
    * Waits until this candidate leads, and publishes `options.value`, such as its address. The term
    * ends with the signal of the returned lease. A candidate that already leads keeps its lease.
+   *
+   * Prefer `lead`, which also campaigns again after a loss.
    */
   campaign(options: LeaseOptions = {}): Promise<Lease> {
     return this.session.call(async () => {

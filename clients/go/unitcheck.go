@@ -1,6 +1,6 @@
 package tenure
 
-// This file finds mistakes that make a scheduled job run twice, or not at all.
+// This file finds mistakes that make a job of OnceEach run twice, or not at all.
 
 import (
 	"context"
