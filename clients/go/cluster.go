@@ -50,7 +50,7 @@ type cluster struct {
 
 	greetings      map[*member]*greeting     // the newest of each member
 	shunnedUntil   map[*member]clock.Instant // see rivalsOf
-	endpointsDue   clock.Instant             // when readEndpoints may be called again
+	endpointsAt    clock.Instant             // when readEndpoints was last called
 	followsVersion bool                      // followVersion runs
 
 	// foreign has the members whose latest response named another cluster, with its id. It is cleared

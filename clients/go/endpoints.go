@@ -60,10 +60,14 @@ func (c *cluster) beginEndpointsRead() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := clock.Now()
-	if now < c.endpointsDue {
+	interval := endpointsInterval
+	if c.verified[c.current] {
+		interval = fileAgeMax
+	}
+	if now-c.endpointsAt < interval {
 		return false
 	}
-	c.endpointsDue = now + endpointsInterval
+	c.endpointsAt = now
 	return true
 }
 

@@ -63,6 +63,8 @@ const (
 	versionInterval = 30 * time.Second
 	// How long a request waits for the token file or access file before it uses the previous content.
 	fileWaitMax = 10 * time.Millisecond
+	// While its connection serves, a request reads those files only if the last read is this old.
+	fileAgeMax = time.Second
 	// The shortest time between two reads of the endpoints in the access file.
 	endpointsInterval = 100 * time.Millisecond
 	// The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl.

@@ -154,7 +154,11 @@ func (m *member) roundTrip(ctx context.Context, r httpRequest, used *identity) (
 		if secured, ok := conn.Socket.(securedConn); ok {
 			used.tls = secured.config
 		}
-		used.token = m.source.token.Read(fileWaitMax)
+		if conn.HasAnswered {
+			used.token = m.source.token.Recent(fileAgeMax, fileWaitMax)
+		} else {
+			used.token = m.source.token.Read(fileWaitMax)
+		}
 		request, err := m.newRequest(ctx, &r, used.token)
 		if err != nil {
 			conn.Return()

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tenure/internal/clock"
 	"tenure/internal/refresh"
 )
 
@@ -39,6 +40,7 @@ type tokenFile struct {
 	log    *slog.Logger
 	loaded *refresh.Value[string]
 	warned atomic.Bool
+	readAt atomic.Int64 // the clock.Instant at which the latest read began
 }
 
 // LoadToken returns the given bearer token, or else that of the environment, if there is one.
@@ -109,7 +111,16 @@ func (t Token) Read(waitMax time.Duration) string {
 	return token
 }
 
+// Recent is Read, unless the file was read within ageMax. It then returns the last good token.
+func (t Token) Recent(ageMax, waitMax time.Duration) string {
+	if t.file != nil && clock.Now()-clock.Instant(t.file.readAt.Load()) < ageMax {
+		return t.file.loaded.Last()
+	}
+	return t.Read(waitMax)
+}
+
 func (t Token) reload() (string, error) {
+	t.file.readAt.Store(int64(clock.Now()))
 	token, err := t.file.read()
 	if err == nil && isCutOff(token, t.first) {
 		err = fmt.Errorf("%s has only a part of a token", t.file.path)

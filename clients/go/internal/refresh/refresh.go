@@ -72,9 +72,14 @@ func (v *Value[T]) GetWithin(ctx context.Context, patience time.Duration, load f
 			return none, ctx.Err()
 		}
 	}
+	return v.Last(), nil
+}
+
+// Last returns the last good result, which must exist.
+func (v *Value[T]) Last() T {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return *v.last, nil
+	return *v.last
 }
 
 func (v *Value[T]) run(current *loading[T], load func() (T, error)) {
