@@ -1,3 +1,11 @@
+/** The side of a `Scope` that stands in for an AbortSignal. */
+export interface LightSignal extends Pick<AbortSignal, "aborted" | "reason" | "throwIfAborted"> {
+  /** Called at the abort. Only for `onAbort`. */
+  readonly onAbortCallbacks: Set<() => void>;
+}
+
+export type Signal = AbortSignal | LightSignal;
+
 /** The callbacks of `onAbort`. A signal has the listener `runCallbacks` while its set is not empty. */
 const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
 
@@ -9,7 +17,11 @@ function runCallbacks(this: AbortSignal): void {
  * Calls `callback` when `signal` aborts, unless the result is disposed first. Thousands of calls can
  * share a signal, and `addEventListener` would scan all their listeners each time.
  */
-export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
+export function onAbort(signal: Signal, callback: () => void): Disposable {
+  if ("onAbortCallbacks" in signal) {
+    signal.onAbortCallbacks.add(callback);
+    return { [Symbol.dispose]: () => signal.onAbortCallbacks.delete(callback) };
+  }
   const set = callbacks.get(signal) ?? new Set();
   if (set.size === 0) {
     callbacks.set(signal, set);
@@ -25,7 +37,7 @@ export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
 }
 
 /** Has the outcome of `step`, or rejects when `signal` aborts. The step then continues. */
-export async function untilAborted<T>(step: Promise<T>, signal: AbortSignal): Promise<T> {
+export async function untilAborted<T>(step: Promise<T>, signal: Signal): Promise<T> {
   signal.throwIfAborted();
   let fail: (error: unknown) => void;
   using listener = onAbort(signal, () => fail(signal.reason));

@@ -142,7 +142,7 @@ export class Attempt {
   }
 
   async #send(cluster: Cluster): Promise<object> {
-    const { signal } = this.#scope;
+    const signal = this.#scope;
     const { command, read, isKeepAlive, isWaiting } = this.request;
     const clusterId = await cluster.verify(this.member, signal, this.remote);
     if (!command && !read) return {};
@@ -218,13 +218,13 @@ export class Attempt {
 
   async #ping(): Promise<void> {
     if (!this.wasSent || now() - this.member.pool.heardAt < limits.PROBE_AFTER) return;
-    using scope = new Scope(this.#scope.signal);
+    using scope = new Scope(this.#scope);
     using timer = afterRunning(limits.PING_TIMEOUT, () => scope.abort());
     const remote: Remote = {};
     try {
-      await this.member.hello({ signal: scope.signal, remote });
+      await this.member.hello({ signal: scope, remote });
     } catch (error) {
-      if (error instanceof TenureError || this.#scope.signal.aborted) return;
+      if (error instanceof TenureError || this.#scope.aborted) return;
       this.remote.address = remote.address;
       this.#scope.abort(error);
     }

@@ -1,4 +1,4 @@
-import { onAbort } from "./abort.js";
+import { type Signal, onAbort } from "./abort.js";
 import { Attempt, type Request, allowedDelay } from "./attempt.js";
 import { now, setAlarm, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
@@ -63,7 +63,7 @@ export class Call {
     this.#deadline = request.deadline;
   }
 
-  async run<T>(signal: AbortSignal): Promise<Success<T>> {
+  async run<T>(signal: Signal): Promise<Success<T>> {
     const success = await this.#repeat(signal);
     for (const attempt of this.open) {
       this.#noteDoubt(attempt);
@@ -82,7 +82,7 @@ export class Call {
     return { response: this.#refusal.end as T, sentAt };
   }
 
-  async #repeat(signal: AbortSignal): Promise<Attempt | undefined> {
+  async #repeat(signal: Signal): Promise<Attempt | undefined> {
     while (!signal.aborted && !this.#isDecided()) {
       const time = now();
       if (time >= this.#deadline) break;
@@ -99,7 +99,7 @@ export class Call {
   }
 
   /** Waits until `instant`, or until an attempt ends or `signal` aborts. */
-  async #pause(instant: number, signal: AbortSignal): Promise<void> {
+  async #pause(instant: number, signal: Signal): Promise<void> {
     const wake = (): void => this.#wake?.();
     // After a busy turn of the event loop, the response may have arrived and only be unread.
     using alarm = setAlarm(instant, () => timers.setImmediate(wake));

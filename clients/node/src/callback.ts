@@ -41,36 +41,21 @@ async function runCallback<T>(keeper: Keeper, closing: AbortSignal, work: Work<T
   closing.throwIfAborted();
   const { name, token } = keeper.grant;
   const cancellation = new Cancellation(keeper, []);
-  const { signal } = cancellation;
-  const ending = new Scope(keeper.ending.signal, signal);
+  const ending = new Scope(keeper.ending, cancellation);
   ending.checkOnRead(() => keeper.check());
   using listener = onAbort(closing, () =>
     cancellation.abort(new LeaseLostError(name, token, "closed")),
   );
-  const lease = new HeldLease(keeper, signal, ending.signal);
-  const hasTakenSignal = trackSignals(lease);
+  const lease = new HeldLease(keeper, cancellation, ending);
   try {
     const result = await enclose(keeper, work, lease);
     // A callback without a signal cannot have stopped early, so its result is complete.
-    if (hasTakenSignal() && signal.reason instanceof LeaseLostError) throw signal.reason;
+    const hasTakenSignal = cancellation.hasSignal || ending.hasSignal;
+    if (hasTakenSignal && cancellation.reason instanceof LeaseLostError) throw cancellation.reason;
     return result;
   } finally {
     keeper.releasesOnLoss = true;
     // Belief must end before `close` continues, which would count the lease as lost.
     keeper.giveUp().catch(() => {});
   }
-}
-
-/** Returns a function that tells whether the program has read `signal` or `ending` of the lease. */
-function trackSignals(lease: HeldLease): () => boolean {
-  let wasRead = false;
-  for (const key of ["signal", "ending"] as const) {
-    const signal = lease[key];
-    const get = (): AbortSignal => {
-      wasRead = true;
-      return signal;
-    };
-    Object.defineProperty(lease, key, { get });
-  }
-  return () => wasRead;
 }

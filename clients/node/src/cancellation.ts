@@ -1,5 +1,6 @@
 // Tells a job, or the callback of `withLock` or `lead`, to stop while its leases are still held.
 
+import { onAbort } from "./abort.js";
 import { now, sleepUntil } from "./clock.js";
 import { warn } from "./errors.js";
 import type { Keeper } from "./keeper.js";
@@ -16,11 +17,11 @@ export class Cancellation extends Scope {
     parents: AbortSignal[],
     marker?: Keeper,
   ) {
-    super(keeper.scope.signal, ...parents);
+    super(keeper.scope, ...parents);
     this.#keepers = marker ? [keeper, marker] : [keeper];
     // A successor must not start early while the work still runs.
     for (const one of this.#keepers) one.releasesOnLoss = false;
-    keeper.scope.signal.addEventListener("abort", () => this.#warnIfLeft());
+    onAbort(keeper.scope, () => this.#warnIfLeft());
     this.checkOnRead(() => this.#check());
     if (keeper.claimant.terms.stopMarginMs) void this.#awaitMargin();
   }
@@ -31,13 +32,13 @@ export class Cancellation extends Scope {
   }
 
   #check(): void {
-    if (!this.keeper.check() || this.signal.reason !== undefined || now() < this.#stopAt()) return;
+    if (!this.keeper.check() || this.reason !== undefined || now() < this.#stopAt()) return;
     const first = this.#keepers.reduce((a, b) => (b.safeUntil < a.safeUntil ? b : a));
     this.abort(this.keeper.reportUnextended(this.#stopAt(), first));
   }
 
   async #awaitMargin(): Promise<void> {
-    while (!this.signal.aborted) await sleepUntil(this.#stopAt(), this.signal);
+    while (!this.aborted) await sleepUntil(this.#stopAt(), this);
   }
 
   #warnIfLeft(): void {

@@ -1,3 +1,4 @@
+import type { Signal } from "./abort.js";
 import type { Attempt, Request } from "./attempt.js";
 import { type Belief, beliefOf } from "./belief.js";
 import { Call, type Success } from "./call.js";
@@ -60,7 +61,7 @@ export class Claimant {
   }
 
   /** Claims or acquires a lease until it has a confirmed grant. */
-  async win(name: string, signal: AbortSignal): Promise<Belief> {
+  async win(name: string, signal: Signal): Promise<Belief> {
     const { timeoutMs, waitEnd, slots, standby, isUnderway } = this.terms;
     const deadline = timeoutMs === 0 ? this.session.deadline() : waitEnd + WAIT_SLACK;
     for (;;) {
@@ -78,7 +79,7 @@ export class Claimant {
   }
 
   /** Claims several leases with one command. */
-  async winAll(names: string[], signal: AbortSignal): Promise<Belief[]> {
+  async winAll(names: string[], signal: Signal): Promise<Belief[]> {
     const { timeoutMs, waitEnd } = this.terms;
     const deadline = Math.min(
       this.session.deadline(),
@@ -101,7 +102,7 @@ export class Claimant {
   async extend(
     grant: GrantId,
     deadline: number,
-    signal: AbortSignal,
+    signal: Signal,
     { value, ...options }: ExtendOptions,
   ): Promise<Belief> {
     const timing = { ...options, deadline, pauseMax: this.terms.ttlMs / 8 };
@@ -112,7 +113,7 @@ export class Claimant {
   }
 
   /** Releases a grant, with a cooldown if `cooldownMs` is at least 1. */
-  release(grant: GrantId, cooldownMs = 0, signal?: AbortSignal): Promise<void> {
+  release(grant: GrantId, cooldownMs = 0, signal?: Signal): Promise<void> {
     const cooldown = Math.floor(cooldownMs);
     const body = { ...this.#grantFields(grant), cooldown_ms: cooldown > 0 ? cooldown : undefined };
     const { ttlMs } = this.terms;
@@ -134,7 +135,7 @@ export class Claimant {
     grant: GrantId,
     run: RunFields,
     details: Omit<Schemas["ReportAttempt"], "report">,
-    signal: AbortSignal,
+    signal: Signal,
   ): Promise<void> {
     const report = { ...this.#grantFields(grant), ...run };
     const command: Command = this.session.cluster.hasJobRecords
@@ -221,7 +222,7 @@ export class Claimant {
   }
 
   /** Extends a grant if it came from the queue, or if its response took too long. */
-  async #confirm(belief: Belief, deadline: number, signal: AbortSignal): Promise<Belief> {
+  async #confirm(belief: Belief, deadline: number, signal: Signal): Promise<Belief> {
     const { ttlMs, value, slots, timeoutMs, stopMarginMs } = this.terms;
     if (now() < (stopMarginMs ? belief.extendAt : belief.safeUntil)) return belief;
     const { grant } = belief;
@@ -252,7 +253,7 @@ export class Claimant {
   async #end(
     command: Command,
     pace: Partial<Request>,
-    signal = this.session.cleanup.signal,
+    signal: Signal = this.session.cleanup,
   ): Promise<void> {
     try {
       await this.#send(command, { ...pace, deadline: this.session.deadline() }, signal);
@@ -263,7 +264,7 @@ export class Claimant {
     }
   }
 
-  async #send<T>(command: Command, timing: Request, signal: AbortSignal): Promise<Success<T>> {
+  async #send<T>(command: Command, timing: Request, signal: Signal): Promise<Success<T>> {
     const call = new Call(this.session.cluster, {
       command,
       patience: this.terms.ttlMs / 6,

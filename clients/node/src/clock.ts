@@ -3,7 +3,7 @@
 import os from "node:os";
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
-import { onAbort } from "./abort.js";
+import { type Signal, onAbort } from "./abort.js";
 
 /** The real timers. A test's fake ones replace the globals, but the cluster's time continues. */
 export const timers = { clearTimeout, setImmediate, setInterval, setTimeout };
@@ -19,12 +19,26 @@ const POLL_INTERVAL = 250;
 const DELAY_MAX = 2 ** 31 - 1;
 /** A dial, a request or the read of a file needs fewer turns of the event loop. */
 const TURNS = 20;
+/** `now` reads the uptime again if the last read is this old. */
+const UPTIME_AGE_MAX = 1;
 
 /** The largest value of uptime minus monotonic time so far. It grows with each suspend. */
 let lead = -Infinity;
+/** The monotonic time of the last read of the uptime. */
+let uptimeReadAt = -Infinity;
 
-/** Milliseconds since an arbitrary instant. Never decreases. On Linux, each call reads a file. */
+/**
+ * Milliseconds since an arbitrary instant. Never decreases. It can miss a suspend for
+ * `UPTIME_AGE_MAX`, so only `exactNow` may tell the program that it holds a lease.
+ */
 export function now(): number {
+  const monotonic = performance.now();
+  // A program's test may set `performance.now` back.
+  return Math.abs(monotonic - uptimeReadAt) < UPTIME_AGE_MAX ? monotonic + lead : exactNow();
+}
+
+/** Like `now`, and includes every suspend so far. On Linux, each call reads a file. */
+export function exactNow(): number {
   // On macOS and Windows, the monotonic clock itself counts during a suspend: libuv reads
   // mach_continuous_time and QueryPerformanceCounter.
   if (process.platform !== "linux") return performance.now();
@@ -33,6 +47,7 @@ export function now(): number {
     const uptime = os.uptime() * 1000;
     const monotonic = performance.now();
     lead = Math.max(lead, uptime - monotonic);
+    uptimeReadAt = monotonic;
     return monotonic + lead;
   } catch {
     return (lead = Infinity); // Without a clock, every lease counts as expired.
@@ -45,7 +60,7 @@ const alarms = new Map<() => void, number>();
 let poller: NodeJS.Timeout | undefined;
 
 function pollAlarms(): void {
-  const soon = now() + POLL_INTERVAL;
+  const soon = exactNow() + POLL_INTERVAL;
   for (const [check, instant] of alarms) if (instant <= soon) check();
   poller = alarms.size > 0 ? poller?.refresh() : undefined;
 }
@@ -91,7 +106,7 @@ export function afterRunning(ms: number, expire: () => void): Disposable {
 /** Resolves at `instant` with true, or with false as soon as `signal` aborts. */
 export async function sleepUntil(
   instant: number,
-  signal: AbortSignal,
+  signal: Signal,
   { ref = true } = {},
 ): Promise<boolean> {
   if (signal.aborted || now() >= instant) return !signal.aborted;

@@ -1,3 +1,4 @@
+import type { Signal } from "./abort.js";
 import { afterRunning, now, sleepUntil } from "./clock.js";
 import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
 import { Greeter } from "./greeter.js";
@@ -136,7 +137,7 @@ export class Cluster {
   }
 
   /** Checks that `member` belongs to the client's cluster, and returns the cluster's id. */
-  async verify(member: Member, signal: AbortSignal, remote: Remote): Promise<string> {
+  async verify(member: Member, signal: Signal, remote: Remote): Promise<string> {
     if (this.isImplicit) checkIsolation(member.endpoint, this.implicitNamespace);
     if (this.isConnected && member === this.current) return this.#id!;
     return this.#greeter.greet(member, signal, remote);

@@ -7,6 +7,7 @@
 import type net from "node:net";
 import { StringDecoder } from "node:string_decoder";
 import type { SecureContext } from "node:tls";
+import { type Signal, onAbort } from "./abort.js";
 import { now } from "./clock.js";
 import { BUFFER_MAX, IDLE_TIMEOUT, TCP_PROBE_AFTER } from "./limits.js";
 
@@ -83,17 +84,16 @@ export class Connection {
   }
 
   /** Sends a formatted request. Until the response is complete, `signal` closes the connection. */
-  async send(request: string, signal: AbortSignal): Promise<Response> {
+  async send(request: string, signal: Signal): Promise<Response> {
     const { socket } = this;
-    const abort = (): void => {
+    const listener = onAbort(signal, () => {
       this.#buffer = Buffer.alloc(0);
       socket.destroy(new Error("no response in time"));
-    };
+    });
     const finish = (): void => {
-      signal.removeEventListener("abort", abort);
+      listener[Symbol.dispose]();
       if (!this.#isIdle) socket.destroy();
     };
-    signal.addEventListener("abort", abort);
     this.#isIdle = false;
     try {
       signal.throwIfAborted();

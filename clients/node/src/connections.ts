@@ -4,7 +4,7 @@
 // the first connection that is free. The connections have no limit, because waiting acquires would
 // then block the releases that they wait for.
 
-import { onAbort } from "./abort.js";
+import { type Signal, onAbort } from "./abort.js";
 import { now, timers } from "./clock.js";
 import { Connection, type Owner } from "./connection.js";
 import type { Dialer } from "./dial.js";
@@ -72,7 +72,7 @@ export class ConnectionPool implements Owner {
   ) {}
 
   /** If `signal` aborts, a slow handshake continues, so that a later request can use it. */
-  async take(demand: Demand, signal: AbortSignal): Promise<Connection> {
+  async take(demand: Demand, signal: Signal): Promise<Connection> {
     signal.throwIfAborted();
     const queue = this.#queues[PRIORITIES.indexOf(demand.priority)]!;
     let waiter: Waiter;

@@ -79,7 +79,7 @@ export async function execute<T>(
     keeper.loss !== undefined || signal.reason !== keeper.scope.signal.reason;
   try {
     signal.throwIfAborted();
-    const result = await enclose(keeper, job, new HeldLease(keeper, signal, ending.signal));
+    const result = await enclose(keeper, job, new HeldLease(keeper, { signal }, ending));
     if (wasCancelled()) throw signal.reason;
     return { outcome: "succeeded", result };
   } catch (error) {

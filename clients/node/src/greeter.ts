@@ -1,7 +1,7 @@
 // Finds a member that responds. The timeouts of several silent endpoints in turn would outlast a
 // call or a lease, so the next endpoint gets its hello after a short head start.
 
-import { untilAborted } from "./abort.js";
+import { type Signal, untilAborted } from "./abort.js";
 import { afterRunning, now, timers } from "./clock.js";
 import { CONNECT_TIMEOUT, HEAD_START, HELLO_SHARED } from "./limits.js";
 import type { Member, Remote } from "./member.js";
@@ -24,17 +24,13 @@ export class Greeter {
   constructor(
     private readonly roster: Roster,
     /** Sends a hello. Returns the id if the member belongs to the client's cluster. */
-    private readonly identify: (
-      member: Member,
-      signal: AbortSignal,
-      remote: Remote,
-    ) => Promise<string>,
+    private readonly identify: (member: Member, signal: Signal, remote: Remote) => Promise<string>,
     /** Aborts when the client has closed. */
     private readonly open: AbortSignal,
   ) {}
 
   /** Returns the cluster's id. Rejects early if another member responds first. */
-  async greet(member: Member, signal: AbortSignal, remote: Remote): Promise<string> {
+  async greet(member: Member, signal: Signal, remote: Remote): Promise<string> {
     const latest = this.#latest(member);
     // An older hello may be lost, as on a connection that a proxy has dropped.
     const isRecent = latest && now() - latest.startedAt < HELLO_SHARED;

@@ -17,23 +17,26 @@ export class HeldLease implements Lease {
   readonly holder: string;
   readonly token: bigint;
   readonly slot: number | undefined;
-  readonly signal: AbortSignal;
-  readonly ending: AbortSignal;
+  declare readonly signal: AbortSignal;
+  declare readonly ending: AbortSignal;
   readonly #keeper: Keeper;
   readonly #session: Session;
 
   /** Each signal must abort no later than its default. */
   constructor(
     keeper: Keeper,
-    signal: AbortSignal = keeper.scope.signal,
-    ending: AbortSignal = keeper.ending.signal,
+    scope: { signal: AbortSignal } = keeper.scope,
+    ending: { signal: AbortSignal } = keeper.ending,
   ) {
     this.name = keeper.grant.name.normalize();
     this.holder = keeper.claimant.holder;
     this.token = keeper.grant.token;
     this.slot = keeper.grant.slot ?? undefined;
-    this.signal = signal;
-    this.ending = ending;
+    // Unlike getters of the class, these are copied by `{ ...lease }`.
+    Object.defineProperties(this, {
+      signal: { get: () => scope.signal, enumerable: true, configurable: true },
+      ending: { get: () => ending.signal, enumerable: true, configurable: true },
+    });
     this.#keeper = keeper;
     this.#session = keeper.claimant.session;
   }

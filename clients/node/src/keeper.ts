@@ -1,6 +1,7 @@
+import type { Signal } from "./abort.js";
 import type { Belief } from "./belief.js";
 import type { Claimant, ExtendOptions } from "./claimant.js";
-import { now, sleepUntil } from "./clock.js";
+import { exactNow, now, sleepUntil } from "./clock.js";
 import {
   LeaseLostError,
   RefusedError,
@@ -33,7 +34,7 @@ export class Keeper {
   /** Aborts when belief ends. */
   readonly scope = new Scope();
   /** Aborts when the client learns of a revoke, or when belief ends. */
-  readonly ending = new Scope(this.scope.signal);
+  readonly ending = new Scope(this.scope);
   /** When belief has ended. */
   endedAt = Infinity;
   /** Whether a loss starts the release. Otherwise the release waits for `giveUp`. */
@@ -70,7 +71,7 @@ export class Keeper {
   /** Ends belief if it has expired or the client is closed. Returns whether the lease is held. */
   check(): boolean {
     if (this.#reason) return false;
-    if (now() >= this.#belief.safeUntil)
+    if (exactNow() >= this.#belief.safeUntil)
       this.#end(this.#refusal ? this.#loss(this.#refusal) : this.reportUnextended(this.safeUntil));
     else if (this.claimant.session.open.signal.aborted) this.#end(this.#loss("closed"));
     else if (this.#marker) this.#checkMarker(this.#marker);
@@ -79,7 +80,7 @@ export class Keeper {
 
   /** Whether the lease has ended, or was revoked and is about to end. */
   get isEnding(): boolean {
-    return this.ending.signal.aborted;
+    return this.ending.aborted;
   }
 
   get safeUntil(): number {
@@ -112,7 +113,7 @@ export class Keeper {
     });
   }
 
-  async extend(deadline: number, signal: AbortSignal, options: ExtendOptions): Promise<void> {
+  async extend(deadline: number, signal: Signal, options: ExtendOptions): Promise<void> {
     try {
       const belief = await this.claimant.extend(
         this.grant,
@@ -151,21 +152,18 @@ export class Keeper {
   }
 
   async #keepAlive(): Promise<void> {
-    using scope = this.claimant.session.scope(this.scope.signal);
+    using scope = new Scope(this.scope, this.claimant.session.open);
     let retryAt = -Infinity;
     while (this.check()) {
       const due = Math.max(this.#belief.extendAt, retryAt);
       if (now() < due) {
-        await sleepUntil(Math.min(due, this.safeUntil), scope.signal);
+        await sleepUntil(Math.min(due, this.safeUntil), scope);
         continue;
       }
       this.#fault ??= "no response in time";
       const onFault = (fault: string): void => void (this.#fault = fault);
       const options = { isKeepAlive: !this.#refusal, onFault };
-      this.#refusal = await this.extend(Infinity, scope.signal, options).then(
-        () => undefined,
-        refusalOf,
-      );
+      this.#refusal = await this.extend(Infinity, scope, options).then(() => undefined, refusalOf);
       if (this.#refusal && this.#refusal.code !== "unauthenticated") {
         retryAt = Infinity;
       } else if (this.#belief.extendAt <= now()) {

@@ -1,5 +1,6 @@
 // Takes one lease.
 
+import type { Signal } from "./abort.js";
 import { Claimant } from "./claimant.js";
 import { rejectNested } from "./enclosure.js";
 import { LeaseLostError, isError, orElse } from "./errors.js";
@@ -23,14 +24,14 @@ export async function withClaimant<T>(
   session: Session,
   names: string[],
   terms: Terms,
-  win: (claimant: Claimant, signal: AbortSignal) => Promise<T>,
+  win: (claimant: Claimant, signal: Signal) => Promise<T>,
 ): Promise<T> {
   // A waiter must not win the lease that a cancelled work releases. That work may still begin a
   // call to clean up.
   const closing = session.closingSignal();
   using scope = new Scope(terms.signal, closing.aborted ? session.open.signal : closing);
   const claimant = new Claimant(session, terms);
-  const result = win(claimant, scope.signal);
+  const result = win(claimant, scope);
   void session.track(result.catch(() => claimant.abandon(names, terms.signal?.aborted ?? false)));
   void session.track(Promise.allSettled([result]).then(() => claimant.releaseLateGrants()));
   return await result;

@@ -1,5 +1,6 @@
 import type net from "node:net";
 import type { SecureContext } from "node:tls";
+import type { Signal } from "./abort.js";
 import { AddressChoice } from "./addresses.js";
 import { type Headers, type Response, formatRequest } from "./connection.js";
 import { ConnectionPool, type Demand } from "./connections.js";
@@ -45,7 +46,7 @@ interface HttpRequest extends Demand {
   /** A hello can outlive its callers, so it does not keep the process alive. */
   isHello?: boolean;
   clusterId?: string;
-  signal: AbortSignal;
+  signal: Signal;
   remote: Remote;
 }
 

@@ -1,29 +1,68 @@
 import { setMaxListeners } from "node:events";
-import { onAbort } from "./abort.js";
+import { type LightSignal, type Signal, onAbort } from "./abort.js";
 import { now, sleepUntil, timers } from "./clock.js";
 
 const DISPOSED = new Error("the operation has ended");
 
 /**
- * An AbortController that also aborts with any of its parents, and on disposal. Unlike
+ * Like an AbortController, and also aborts with any of its parents, and on disposal. Unlike
  * `AbortSignal.any` in Node.js 20, it leaves nothing behind on a long-lived parent.
+ *
+ * An AbortSignal is slow to create and to abort. The client's own functions therefore accept the
+ * scope itself, and `signal` is created at its first read.
  */
-export class Scope extends AbortController {
+export class Scope implements LightSignal {
+  readonly onAbortCallbacks = new Set<() => void>();
+  /** Undefined until the scope aborts. */
+  reason: unknown;
   readonly #links: Disposable[] = [];
+  #controller: AbortController | undefined;
+  #check: (() => void) | undefined;
 
-  constructor(...parents: (AbortSignal | undefined)[]) {
-    super();
-    setMaxListeners(Infinity, this.signal);
+  constructor(...parents: (Signal | undefined)[]) {
     for (const parent of parents) {
       if (parent?.aborted) this.abort(parent.reason);
-      if (!parent || this.signal.aborted) continue;
+      if (!parent || this.aborted) continue;
       this.#links.push(onAbort(parent, () => this.abort(parent.reason)));
     }
   }
 
-  override abort(reason?: unknown): void {
+  get aborted(): boolean {
+    this.#check?.();
+    return this.reason !== undefined;
+  }
+
+  throwIfAborted(): void {
+    if (this.aborted) throw this.reason;
+  }
+
+  /** Whether `signal` has been read. */
+  get hasSignal(): boolean {
+    return this.#controller !== undefined;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#controller) return this.#controller.signal;
+    this.#controller = new AbortController();
+    const { signal } = this.#controller;
+    setMaxListeners(Infinity, signal);
+    if (this.reason !== undefined) this.#controller.abort(this.reason);
+    // The first listener aborts the children, so that the program's listeners see a final state.
+    else signal.addEventListener("abort", () => this.#runCallbacks());
+    if (this.#check) this.checkOnRead(this.#check);
+    return signal;
+  }
+
+  abort(reason: unknown = AbortSignal.abort().reason): void {
+    if (this.reason !== undefined) return;
+    this.reason = reason;
     for (const link of this.#links.splice(0)) link[Symbol.dispose]();
-    super.abort(reason);
+    if (this.#controller) this.#controller.abort(reason);
+    else this.#runCallbacks();
+  }
+
+  #runCallbacks(): void {
+    for (const callback of this.onAbortCallbacks) callback();
   }
 
   /** Aborts the scope after `ms`, unless the returned timer is disposed first. */
@@ -33,9 +72,9 @@ export class Scope extends AbortController {
 
   /** Aborts the scope `ms` after `parent`, with its reason. */
   follow(parent: AbortSignal | undefined, ms: number): this {
-    if (!parent || this.signal.aborted) return this;
+    if (!parent || this.aborted) return this;
     const abortLater = async (): Promise<void> => {
-      if (ms > 0) await sleepUntil(now() + ms, this.signal, { ref: false });
+      if (ms > 0) await sleepUntil(now() + ms, this, { ref: false });
       this.abort(parent.reason);
     };
     if (parent.aborted) void abortLater();
@@ -48,6 +87,8 @@ export class Scope extends AbortController {
    * enough: after a pause or a blocked event loop, the program can run before the timer does.
    */
   checkOnRead(check: () => void): void {
+    this.#check = check;
+    if (!this.hasSignal) return;
     for (const key of ["aborted", "throwIfAborted"]) {
       Object.defineProperty(this.signal, key, {
         get: (): unknown => {

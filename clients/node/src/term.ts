@@ -34,7 +34,7 @@ export class Term {
   ) {
     this.#cancellation = new Cancellation(keeper, [keeper.ending.signal, shutdown]);
     const { signal } = this.#cancellation;
-    this.lease = new HeldLease(keeper, signal, signal);
+    this.lease = new HeldLease(keeper, { signal }, { signal });
   }
 
   cancel(reason: Error): void {

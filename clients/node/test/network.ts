@@ -14,12 +14,14 @@ import os from "node:os";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import type { ConnectOptions } from "tenure-client";
+import { exactNow } from "../dist/node/clock.js";
 import { PATIENCE, type Servers } from "./servers.js";
 
 /** Advances the client's clock, as a suspend of the machine does. */
 export function suspend(ms: number): void {
   const { uptime } = os;
   os.uptime = () => uptime() + ms / 1000;
+  exactNow(); // A call that starts at once must not get a deadline from before the suspend.
 }
 
 function welcome(response: ServerResponse): void {
