@@ -1,11 +1,14 @@
 """The client for Tenure, a lease service. This is the asyncio API; `tenure.sync` is for threads.
 
     async with tenure.connect("localhost:7400") as session:
-        async with session.hold("db/primary", ttl=15) as guard:
+        async with session.hold("db/primary", timeout=5) as guard:
             await guard.run(work(guard.token))
 
 The session extends the lease until the block ends. If the lease is lost, `run` cancels the work
 and raises LeaseLost.
+
+For a leader, use `session.election(name).lead(work, restart_after=5)`. For a job, use
+`session.schedule`. A service gets its session from `open`, which starts without the cluster.
 
 A process can be paused at any moment. So show `guard.token` to the protected resource
 before the first read. The resource must reject tokens below the highest one that it has seen.

@@ -42,7 +42,9 @@ class Jobs(Takes):
         stop_margin: Duration = 0,
         max_time: Duration | None = None,
     ) -> Guard:
-        """Like `once_for`, with the key of the current "day", "week" or "month" in local time.
+        """An older call: use `schedule` instead.
+
+        Like `once_for`, with the key of the current "day", "week" or "month" in local time.
         `unit` can also be "hour", "minute" or another duration that divides 24 hours. These count
         from midnight UTC.
 
@@ -89,6 +91,7 @@ class Jobs(Takes):
     ) -> Guard:
         """Takes the lease of a job, to run the occurrence that `key` names. Raises Done if that
         occurrence has already run. It waits up to `timeout` for other runs and for the cluster.
+        If the key is a time, use `schedule` instead.
 
         If the guard's block ends normally, the occurrence counts as done for `remember` seconds.
         After an exception, the next waiter runs it, unless `count_failures` is set. With
@@ -117,9 +120,11 @@ class Jobs(Takes):
         count_failures: bool = False,
         stop_margin: Duration = 0,
     ) -> Guard:
-        """Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
+        """An older call: use `schedule` instead.
+
+        Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
         Raises Done if the last one is more recent, or ends during this call. It waits for that long
-        at most, for another run and for the cluster. For fixed times, use `schedule`.
+        at most, for another run and for the cluster.
 
         The run counts if the guard's block ends normally. After an exception, the next waiter runs
         the job, unless `count_failures` is set.

@@ -1,11 +1,12 @@
 """The blocking API, for scripts, Flask, Django and Celery. A background thread extends the leases.
 
-    session = tenure.sync.connect("localhost:7400")
-    with session.hold("db/primary", holder="mysql/0", ttl=15) as guard:
+    session = tenure.sync.open("localhost:7400")
+    with session.hold("db/primary", timeout=5) as guard:
         guard.run(work, guard.token)
 
 All threads of a process can share one session. Calls, results and exceptions are those of the
-asyncio API, which runs on the background thread.
+asyncio API, which runs on the background thread. Use `hold` for a lock, `election(name).lead` for a
+leader, and `schedule` for a job.
 
 Modules:
     session, guard, watch  blocking wrappers of the asyncio classes

@@ -35,7 +35,9 @@ class Election:
         self.name = inner.name
 
     def campaign(self, value: str | None = None, *, timeout: Duration | None = None) -> Guard:
-        """Waits until this candidate leads, and publishes `value`, or else that of the election."""
+        """An older call: use `lead` instead, which also cancels the work after a loss.
+
+        Waits until this candidate leads, and publishes `value`, or else that of the election."""
         earlier = self._inner._own.guard
 
         def discard(won: guard.Guard) -> None:
