@@ -30,4 +30,4 @@ func newBelief(grant reply, sentAt clock.Instant, stopMargin time.Duration) beli
 	return belief{safeUntil: sentAt + hold, extendAt: sentAt + extendAfter}
 }
 
-func (b belief) isValid() bool { return clock.Now() < b.safeUntil }
+func (b belief) isValid() bool { return clock.Exact() < b.safeUntil }

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"tenure"
-	"tenure/internal/clock"
 )
 
 func proxyTo(endpoint string) *httputil.ReverseProxy {
@@ -85,7 +84,7 @@ func TestCloseReleasesTheGrantOfASlowMember(t *testing.T) {
 		client := connect(t, config)
 		go client.Lock(ctx, "a", longTTL, tenure.WithTimeout(timeout))
 		receive(t, arrived)
-		clock.SimulateSuspend(time.Second) // Close waits for a younger attempt in any case.
+		suspend(time.Second) // Close waits for a younger attempt in any case.
 		check(client.Close())
 		receive(t, applied)
 		equal(t, f.isFree("a"), true)
@@ -192,13 +191,13 @@ func TestClosedClaimsAreSoughtWhenTheirMemberResumes(t *testing.T) {
 	}
 	until(t, func() bool { return closed.Load() >= count-16 })
 	until(t, func() bool {
-		clock.SimulateSuspend(10 * time.Second) // The searches up to the claims' deadline find nothing.
+		suspend(10 * time.Second) // The searches up to the claims' deadline find nothing.
 		return tenure.IsCleanupIdle(client)
 	})
 	close(resumed)
 	executed.Wait()
 	until(t, func() bool {
-		clock.SimulateSuspend(time.Second)
+		suspend(time.Second)
 		return f.isFree("")
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"tenure"
-	"tenure/internal/clock"
 )
 
 // secured is a server with TLS.
@@ -120,10 +119,10 @@ func TestDroppedIdleConnectionCostsNoLeaseAndNoCertainty(t *testing.T) {
 	lease := must(client.Lock(ctx, "a", tenure.WithTTL(2*time.Minute)))
 
 	nat.generation.Add(1)
-	clock.SimulateSuspend(9 * time.Second)
+	suspend(9 * time.Second)
 	is(t, failure(client.TryLock(ctx, "taken")), tenure.ErrLocked)
 
 	nat.generation.Add(1)
-	clock.SimulateSuspend(36 * time.Second)
+	suspend(36 * time.Second)
 	awaitExtend(t, lease)
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tenure"
-	"tenure/internal/clock"
 )
 
 // candidate runs Lead. Each of its works returns what the test sends to finish.
@@ -141,9 +140,9 @@ func TestWorkThatOutlivesItsLeaseIsUnhealthy(t *testing.T) {
 	f := shared.connect(t)
 	c := lead(t, f.Client, longTTL)
 	term := receive(t, c.terms)
-	clock.SimulateSuspend(90 * time.Minute)
+	suspend(90 * time.Minute)
 	equal(t, c.Health(), tenure.Health{Healthy: true})
-	clock.SimulateSuspend(time.Hour)
+	suspend(time.Hour)
 	equal(t, c.Health().Healthy, false)
 	check(f.Check(ctx, "a", term.Token())) // The client has not released it.
 	c.finish <- nil
@@ -174,7 +173,7 @@ func TestLeadAndCloseShareOneRequestTimeout(t *testing.T) {
 	c.stop()
 	c.finish <- nil
 	until(t, func() bool { return releases.Load() > 0 })
-	clock.SimulateSuspend(f.config.RequestTimeout)
+	suspend(f.config.RequestTimeout)
 	check(receive(t, c.result))
 	is(t, receive(t, async(client.Close)), tenure.ErrUnknown)
 }

@@ -13,12 +13,11 @@ import (
 	"time"
 
 	"tenure"
-	"tenure/internal/clock"
 )
 
 // reconnect makes a call after so long that it needs a new connection.
 func reconnect(ctx context.Context, client *tenure.Client) error {
-	clock.SimulateSuspend(9 * time.Second)
+	suspend(9 * time.Second)
 	return failure(client.Get(ctx, "a"))
 }
 
@@ -55,9 +54,9 @@ func TestSessionResumesForADayWithTheSameFiles(t *testing.T) {
 	}
 	expectResumed := func(want bool) { t.Helper(); equal(t, isResumed(), want) }
 	expectResumed(true)
-	clock.SimulateSuspend(23 * time.Hour)
+	suspend(23 * time.Hour)
 	expectResumed(true)
-	clock.SimulateSuspend(time.Hour)
+	suspend(time.Hour)
 	expectResumed(false)
 
 	check(exec.Command(os.Getenv("TENURE_BIN"), "init", own+"/bob", "--from", s.folder, "--operator", "bob").Run())

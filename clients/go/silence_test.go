@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"tenure"
-	"tenure/internal/clock"
 )
 
 // fakeMember answers hellos, passes other requests to handle, and returns its address.
@@ -68,7 +67,7 @@ func TestBufferedWatchFailsAlthoughItsStreamsAreClosed(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		if mayAdvance.TryLock() {
 			defer mayAdvance.Unlock()
-			clock.SimulateSuspend(18 * time.Second)
+			suspend(18 * time.Second)
 		}
 	})
 	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: patience})

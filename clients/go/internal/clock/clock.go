@@ -19,6 +19,8 @@ const (
 	Never Instant = 1 << 62
 
 	driftMax = 100 * time.Microsecond
+	// Now reads the system clocks again if its last reading is this old.
+	readingAgeMax = time.Millisecond
 	// Go's timers stop during a suspend, so a sleeper reads the clock at least this often.
 	pollInterval = 250 * time.Millisecond
 	// DozeInterval replaces pollInterval where no lease depends on the sleeper.
@@ -76,18 +78,39 @@ func (c *counter) raise(now Instant) Instant {
 	}
 }
 
+// reading is a result of Exact, and Go's time just after it.
+type reading struct {
+	instant Instant
+	at      time.Time
+}
+
 var (
+	recent    atomic.Pointer[reading]
 	process   *counter
 	suspended atomic.Int64
 )
 
 func init() {
-	start, _ := read() // Now handles a clock that cannot be read.
+	start, _ := read() // Exact handles a clock that cannot be read.
 	process = newCounter(start)
 }
 
-// Now reads the clock. If a system clock fails, Now returns Never, which expires every lease.
-func Now() Instant { return process.advance(read) }
+// Exact reads the system clocks, which costs two system calls on Linux. If one of them fails, Exact
+// returns Never, which expires every lease.
+func Exact() Instant { return process.advance(read) }
+
+// Now continues a recent reading with Go's own clock, and is never behind an earlier Exact. It can
+// miss a suspend for readingAgeMax, so only Exact may tell the program that it holds a lease.
+func Now() Instant {
+	if r := recent.Load(); r != nil {
+		if age := time.Since(r.at); age >= 0 && age < readingAgeMax {
+			return process.raise(r.instant + age)
+		}
+	}
+	now := Exact()
+	recent.Store(&reading{instant: now, at: time.Now()})
+	return now
+}
 
 // SimulateSuspend has the effect of a suspend of the machine. The conformance driver uses it.
 func SimulateSuspend(d time.Duration) { suspended.Add(int64(d)) }
@@ -95,7 +118,7 @@ func SimulateSuspend(d time.Duration) { suspended.Add(int64(d)) }
 // Wake returns a channel that fires at t or earlier. The caller must read the clock again.
 func Wake(t Instant) <-chan time.Time { return WakeAfter(t - Now()) }
 
-// WakeAfter is Wake for a caller that has just read the clock. A reading costs two system calls.
+// WakeAfter is Wake for a caller that has just read the clock.
 func WakeAfter(d time.Duration) <-chan time.Time { return time.After(min(d, pollInterval)) }
 
 // SleepUntil waits until t, and returns false if ctx ends first.

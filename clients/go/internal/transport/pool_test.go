@@ -127,6 +127,7 @@ func TestReserveServesExtendsAtAFullMember(t *testing.T) {
 	f.use(f.get(extend), "200")
 	f.Suspect()
 	clock.SimulateSuspend(2 * staleAfter)
+	clock.Exact() // Otherwise the pool may not see the suspend yet.
 	f.onDial.Store(func() error { return errors.New("reset") })
 	f.expect(f.get(extend) == reserve, "the reserve is gone")
 }
@@ -148,6 +149,7 @@ func TestSurplusAndClosedConnectionsLeaveThePool(t *testing.T) {
 		f.use(conn, "200")
 	}
 	clock.SimulateSuspend(surplusTimeout)
+	clock.Exact() // Otherwise the pool may not see the suspend yet.
 	f.until(func() bool { return len(f.idle.conns) == idleKept })
 	f.server.CloseClientConnections()
 	f.until(func() bool { return len(f.idle.conns) == 0 })
