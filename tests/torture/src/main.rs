@@ -50,7 +50,7 @@ struct Cli {
     #[arg(long, default_value = "mixed")]
     nemesis: String,
     /// The clients that compete, separated by commas. Rust clients always do, and are the only ones
-    /// in a scenario. `java` competes only if it is named.
+    /// in a scenario. `java`, and Python's `sync`, compete only if they are named.
     #[arg(long, value_delimiter = ',', default_value = "rust,run,python,go,node")]
     #[arg(conflicts_with_all = ["scenario", "scenarios"])]
     clients: Vec<ClientKind>,

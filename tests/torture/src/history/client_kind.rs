@@ -12,6 +12,8 @@ pub enum ClientKind {
     Run,
     /// The Python library for asyncio.
     Python,
+    /// Python's blocking API, with short locks and random interrupts.
+    Sync,
     /// The Go library.
     Go,
     /// The Node.js library.
@@ -22,10 +24,11 @@ pub enum ClientKind {
 
 impl ClientKind {
     /// All kinds.
-    pub const ALL: [ClientKind; 6] = [
+    pub const ALL: [ClientKind; 7] = [
         ClientKind::Rust,
         ClientKind::Run,
         ClientKind::Python,
+        ClientKind::Sync,
         ClientKind::Go,
         ClientKind::Node,
         ClientKind::Java,
@@ -36,9 +39,9 @@ impl ClientKind {
         client.split_once('-').and_then(|(word, _)| ClientKind::named(word)).unwrap_or(ClientKind::Rust)
     }
 
-    /// Whether it can take a slot of a pool, and several leases in one call.
+    /// Whether its workload takes slots of a pool, and several leases in one call.
     pub fn has_pools_and_sets(self) -> bool {
-        self != ClientKind::Java
+        !matches!(self, ClientKind::Java | ClientKind::Sync)
     }
 
     fn named(word: &str) -> Option<ClientKind> {
@@ -50,6 +53,7 @@ impl ClientKind {
             ClientKind::Rust => "rust",
             ClientKind::Run => "run",
             ClientKind::Python => "python",
+            ClientKind::Sync => "sync",
             ClientKind::Go => "go",
             ClientKind::Node => "node",
             ClientKind::Java => "java",

@@ -5,6 +5,7 @@
 //! this interval, and so every recorded overlap is real.
 
 use std::io;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -26,6 +27,8 @@ const PATIENCE: Duration = Duration::from_secs(3);
 const KEEP: Duration = Duration::from_secs(7);
 /// The contenders of each kind. The first is a keeper, and the others take the modes in turn.
 const CONTENDERS: usize = 3;
+/// The holds of `tenure.sync`, whose background thread adopts a hold after 500 to 600 ms.
+const AROUND_ADOPTION_MS: Range<u64> = 420..620;
 /// A library rounds its cooldown, and its clock may be coarse.
 const COOLDOWN_ROUNDING: Nanos = 20 * MS;
 
@@ -71,6 +74,8 @@ impl Context {
             };
             let (timeout, hold) = if index == 0 {
                 (KEEP, KEEP)
+            } else if kind == ClientKind::Sync && mode != Mode::Once {
+                (PATIENCE, Duration::from_millis(rng.random_range(AROUND_ADOPTION_MS)))
             } else {
                 (PATIENCE, Duration::from_millis(rng.random_range(50..400)))
             };

@@ -35,7 +35,9 @@ fn in_repository(path: &str) -> PathBuf {
 pub(crate) fn missing(kind: ClientKind) -> Option<String> {
     let python = in_repository(PYTHON);
     let what = match kind {
-        ClientKind::Python if run(&[&python.to_string_lossy(), "-c", "import websockets"]).is_err() => {
+        ClientKind::Python | ClientKind::Sync
+            if run(&[&python.to_string_lossy(), "-c", "import websockets"]).is_err() =>
+        {
             format!("{PYTHON} with the package websockets")
         }
         ClientKind::Node if !is_there("node") || !is_there("npm") => "nodejs and npm".to_owned(),
@@ -66,12 +68,17 @@ fn command(processes: &Processes, kind: ClientKind) -> Command {
         return command;
     }
     let (program, script) = match kind {
-        ClientKind::Python => (in_repository(PYTHON), Some("clients/python/tests/driver.py")),
+        ClientKind::Python | ClientKind::Sync => {
+            (in_repository(PYTHON), Some("clients/python/tests/driver.py"))
+        }
         ClientKind::Node => (PathBuf::from("node"), Some("clients/node/build/driver.js")),
         _ => (in_repository("target/go/bin/driver"), None),
     };
     let mut command = processes.command(&program);
     command.args(script.map(in_repository)).env("PYTHONPATH", in_repository("clients/python"));
+    if kind == ClientKind::Sync {
+        command.arg("--sync").env("DRIVER_PATH", "interrupted");
+    }
     command
 }
 

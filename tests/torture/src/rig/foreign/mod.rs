@@ -93,6 +93,26 @@ impl ForeignClients {
                 .join()
                 .map_err(|_| RunError::Rig("the thread of a foreign client panicked".to_owned()))??;
         }
+        self.report_short_locks()
+    }
+
+    /// Prints what the drivers of `tenure.sync` have logged. Fails if a case has never occurred.
+    fn report_short_locks(&self) -> Result<(), RunError> {
+        let path = self.processes.log(ClientKind::Sync);
+        if !path.exists() {
+            return Ok(());
+        }
+        let log = std::fs::read_to_string(path)?;
+        let counts = ["release", "adoption", "interrupt", "leak"]
+            .map(|event| log.matches(&format!("short lock: {event}\n")).count());
+        let [releases, adoptions, interrupts, leaks] = counts;
+        println!("tenure.sync: {releases} short releases, {adoptions} adoptions, {interrupts} interrupts");
+        if leaks > 0 {
+            return Err(RunError::Broken("tenure.sync kept extending a grant that had no user".to_owned()));
+        }
+        if [releases, adoptions, interrupts].contains(&0) {
+            return Err(RunError::Rig("tenure.sync needs at least one of each: run for longer".to_owned()));
+        }
         Ok(())
     }
 }

@@ -66,13 +66,17 @@ impl Processes {
 
     /// Starts a process, with its stderr in the log of its kind. It dies with the calling thread.
     pub(super) fn spawn(&self, kind: ClientKind, command: &mut Command) -> io::Result<Process> {
-        let log =
-            OpenOptions::new().create(true).append(true).open(self.folder.join(format!("{kind}.log")))?;
+        let log = OpenOptions::new().create(true).append(true).open(self.log(kind))?;
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log).spawn()?;
         let (pid, pipes) = (child.id(), child.stdin.take().zip(child.stdout.take()));
         self.children().insert(pid, child);
         let (input, output) = pipes.ok_or_else(|| io::Error::other("a client process has no pipes"))?;
         Ok(Process { pid, input, output: BufReader::new(output) })
+    }
+
+    /// The file with the stderr of this kind of client.
+    pub(super) fn log(&self, kind: ClientKind) -> PathBuf {
+        self.folder.join(format!("{kind}.log"))
     }
 
     /// Sends a signal to all processes.
