@@ -3,7 +3,7 @@
 import inspect
 import itertools
 import math
-import secrets
+import os
 from collections.abc import Iterable
 from datetime import timedelta
 from unicodedata import normalize
@@ -18,7 +18,7 @@ Duration = float | timedelta
 
 def random_instance() -> int:
     """A random, nonzero 64-bit instance, straight from the operating system."""
-    return secrets.randbelow((1 << 64) - 1) + 1
+    return int.from_bytes(os.urandom(8)) or 1
 
 
 def seconds(argument: str, value: Duration) -> float:

@@ -39,7 +39,7 @@ def caller() -> object:
 
 def enter(block: Block) -> None:
     """Marks the current context as inside `block`, until the block closes."""
-    _enclosing.set((*(outer for outer in _enclosing.get() if outer.is_open), block))
+    _enclosing.set((*[outer for outer in _enclosing.get() if outer.is_open], block))
 
 
 def enclosing(grant: Grant) -> list[Block]:

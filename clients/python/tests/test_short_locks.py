@@ -59,9 +59,9 @@ class ShortLockTest(ServerTest):
         with mock.patch.object(Runner, "call", side_effect=AssertionError("the loop was used")):
             yield
 
-    def young(self, ttl: float = 300) -> tenure.sync.Guard:
+    def young(self) -> tenure.sync.Guard:
         with self.without_loop():
-            return self.session.hold(self.name, ttl=ttl)
+            return self.session.claim(self.name, ttl=300, within=60)
 
 
 class ShortLocks(ShortLockTest):

@@ -18,9 +18,8 @@ from collections.abc import Iterator
 
 from websockets.client import ClientProtocol
 from websockets.exceptions import WebSocketException
-from websockets.frames import DATA_OPCODES, Frame
+from websockets.frames import DATA_OPCODES, Frame, apply_mask  # type: ignore[attr-defined]
 from websockets.protocol import State
-from websockets.utils import apply_mask
 
 from .. import fork, native, timers
 from ..link import HELLO, LISTEN_SECONDS_MAX, PING_INTERVAL_SECONDS, REPLY_BYTES_MAX, Link, decoder
@@ -96,7 +95,7 @@ class Connection:
     def post(self, text: str) -> None:
         """Sends a message without blocking. `has_sent` reports the result."""
         # The library draws each mask from the kernel, which releases the GIL.
-        data, mask = text.encode(), self._masks.randbytes(4)
+        data, mask = text.encode(), self._masks.getrandbits(32).to_bytes(4)
         if len(data) < LENGTH_16:
             self._write(bytes((TEXT, MASKED | len(data))) + mask + apply_mask(data, mask))
         elif len(data) < 1 << 16:
@@ -116,7 +115,7 @@ class Connection:
         self._read()
         data = b"".join(self._received)
         start, size = (4, int.from_bytes(data[2:4])) if data[1] == LENGTH_16 else (2, data[1])
-        message = decoder.decode(data[start:].decode())
+        message, _ = decoder.raw_decode(data[start:].decode())
         is_whole = data[0] == TEXT and len(data) == start + size
         if not is_whole or message["id"] != frame or not self._is_in_cluster():
             raise ValueError("not the expected reply")

@@ -51,8 +51,8 @@ class Exchange:
                     reply = connection.read_reply(frame)
                     if is_unauthenticated(reply):  # The loop may find a newer credential.
                         break
-                    if "released" in reply:
-                        self._channel.links.responses.record((clock.now() - self.sent_at) / SECOND)
+                    if "released" in reply:  # A prompt reply ends the timeouts of a slow period.
+                        self._channel.links.responses.record(0)
                     return judge(verb, body, reply, None, self.sent_at)
                 left = 0 if self._is_stopping() else until - clock.now()
         except FAILURES as error:

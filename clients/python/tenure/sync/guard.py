@@ -107,7 +107,7 @@ class Holding:
         block = None
         try:
             reject_event_loop()
-            if self._has_ended():
+            if self._inner._grants[0].lost() and self._has_ended():
                 self.ensure_held()
             block = self._inner._new_block()
             self._runner.blocks[self._inner._open_block(block)] = green.caller()

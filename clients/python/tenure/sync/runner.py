@@ -33,9 +33,7 @@ WAITERS_FEW = 50
 
 def reject_event_loop() -> None:
     """Raises RuntimeError if the calling thread runs an event loop."""
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
+    if asyncio._get_running_loop() is None:
         return
     raise RuntimeError(
         "this call of tenure.sync would block the running event loop: "

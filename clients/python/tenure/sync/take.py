@@ -3,7 +3,7 @@
 import contextlib
 import sys
 
-from .. import blocks
+from .. import blocks, kit
 from ..arguments import seconds
 from ..belief import Belief
 from ..call import DEADLINE_MS_MAX, DEADLINE_SECONDS, SentAttempt
@@ -38,17 +38,17 @@ def prepare(locks: ShortLocks, verb: str, name: object, options: Fields) -> "Tak
     if "gevent.monkey" in sys.modules or not channel.links.settled():
         return None
     ttl, value = options.get("ttl", TTL_SECONDS), options.get("value")
-    request = session._request(
-        options.get("namespace"), name, ttl, value, options.get("owned", True)
-    )
-    # In an old cluster, the confirming extend cannot set a value.
-    needs_claim = value is not None and channel.links.version.number < DIRECT_SINCE
-    is_replaced_by_test = session._claimer is not locks.claimer
-    if request.ttl_ms < TTL_MS_MIN or needs_claim or is_replaced_by_test:
-        return None
     holder = options.get("holder")
     holder = session._configured_holder.name() if holder is None else holder
-    return Take(locks, verb, request.by(channel.holder if holder is None else holder), options)
+    holder = channel.holder if holder is None else holder
+    namespace = session._namespace(options.get("namespace"))
+    request = Request.of(namespace, name, ttl, value, options.get("owned", True), holder)
+    # In an old cluster, the confirming extend cannot set a value.
+    needs_claim = value is not None and channel.links.version.number < DIRECT_SINCE
+    is_replaced_by_test = kit.running and session._claimer is not locks.claimer
+    if request.ttl_ms < TTL_MS_MIN or needs_claim or is_replaced_by_test:
+        return None
+    return Take(locks, verb, request, options)
 
 
 class Take:
