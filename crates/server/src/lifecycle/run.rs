@@ -131,7 +131,7 @@ impl Server {
                 .with_extend_after_max(config.extend_after_max)
                 .with_access_control(access_control),
         );
-        let protocols = RouterState {
+        let protocols = Arc::new(protocols::Protocols {
             monitor: Arc::new(Monitor::new(Arc::clone(&service), resources, database)),
             service,
             sessions: Arc::new(Registry::default()),
@@ -139,7 +139,7 @@ impl Server {
             juju: protocols::juju::JujuState::open(&config.juju),
             managed: (config.managed.is_some() && config.authenticates()).then(|| Arc::new(config.clone())),
             stop: stopping.clone(),
-        };
+        });
         let names = protocols::origin::AllowedHosts::of(address, tls.is_some());
         let key_exchange = start_key_exchange(&runtime, config, &protocols.service);
         let ticket_keys = key_exchange.as_ref().map(|exchange| Arc::clone(&exchange.keys));

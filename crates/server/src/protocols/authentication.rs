@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::wire::{Code, Problem};
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header};
 use axum::middleware::Next;
@@ -77,12 +77,8 @@ impl FromRequestParts<RouterState> for RequestContext {
     }
 }
 
-/// Middleware that authenticates the request, or rejects it.
-pub(super) async fn authenticate(
-    State(protocols): State<RouterState>,
-    mut request: Request,
-    next: Next,
-) -> Response {
+/// Authenticates the request and passes it on, or rejects it.
+pub(super) async fn authenticate(service: &Service, mut request: Request, next: Next) -> Response {
     let connection = request.extensions().get::<ConnectionInfo>().cloned();
     let peer = connection.as_ref().map(|connection| connection.peer);
     let presented = connection.and_then(|connection| connection.presented);
@@ -91,18 +87,18 @@ pub(super) async fn authenticate(
         return next.run(request).await;
     }
     // Checked first, because another cluster's credential would only fail as `unauthenticated`.
-    if is_misdirected(&protocols.service, request.headers()) {
+    if is_misdirected(service, request.headers()) {
         let message = "this member is not in the cluster that Tenure-Cluster names. Nothing was done; check the \
              endpoints, or call GET /v1/hello without the header";
         let error = Problem::new(Code::BadRequest, message).in_field("Tenure-Cluster");
         return problem_as(StatusCode::MISDIRECTED_REQUEST, error);
     }
     let token = bearer(request.headers());
-    let caller = match principal_of(&protocols.service, token.as_deref(), peer, presented.as_deref()).await {
-        Ok(principal) => protocols.service.access_control.admit(principal, peer),
+    let caller = match principal_of(service, token.as_deref(), peer, presented.as_deref()).await {
+        Ok(principal) => service.access_control.admit(principal, peer),
         Err(AuthError::Unknown(why)) => {
             let error = refused_credential(&why);
-            protocols.service.access_control.audit_auth_failure(peer, why);
+            service.access_control.audit_auth_failure(peer, why);
             return challenge(error);
         }
         Err(AuthError::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
@@ -118,7 +114,7 @@ pub(super) async fn authenticate(
         }
     };
     // This second check registers the credential's expiry with the cache.
-    if let Err(error) = protocols.service.reauthenticate(&caller) {
+    if let Err(error) = service.reauthenticate(&caller) {
         return challenge(error);
     }
     let version = request.version();

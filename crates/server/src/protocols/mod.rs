@@ -5,6 +5,7 @@ mod activity;
 pub(crate) mod authentication;
 mod dashboard;
 pub(crate) mod etcd_port;
+mod gate;
 mod head;
 pub(crate) mod http;
 pub(crate) mod json;
@@ -20,7 +21,6 @@ mod websocket;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, FromRef};
 use axum::middleware::from_fn_with_state;
 
 pub use http::openapi::openapi_json;
@@ -29,9 +29,11 @@ pub(crate) use session::{GoAway, Registry, SessionTimeouts};
 use crate::config::Config;
 use crate::service::{Monitor, Service};
 
+/// The router copies its state several times for each request.
+pub(crate) type RouterState = Arc<Protocols>;
+
 /// The state that all handlers share.
-#[derive(Clone)]
-pub(crate) struct RouterState {
+pub(crate) struct Protocols {
     pub(crate) service: Arc<Service>,
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) sessions: Arc<Registry>,
@@ -44,21 +46,13 @@ pub(crate) struct RouterState {
     pub(crate) stop: tokio::sync::watch::Receiver<bool>,
 }
 
-impl FromRef<RouterState> for Arc<Service> {
-    fn from_ref(protocols: &RouterState) -> Arc<Service> {
-        Arc::clone(&protocols.service)
-    }
-}
-
 /// The routes of the client port. `names` restricts the host names that requests may use.
 pub(crate) fn router(protocols: RouterState, names: origin::AllowedHosts) -> Router {
     let juju = if protocols.juju.is_some() { juju::routes() } else { Router::new() };
+    let gate = gate::Gate { service: Arc::clone(&protocols.service), names, authenticates: true };
+    let juju_gate = gate::Gate { authenticates: false, ..gate.clone() };
     http::routes()
-        .layer(from_fn_with_state(protocols.clone(), authentication::authenticate))
-        // Merged after the authentication layer, because Juju's clients log in after connecting.
-        .merge(juju)
-        .layer(from_fn_with_state(protocols.clone(), listener::overflow::guard))
-        .layer(DefaultBodyLimit::max(lease::FRAME_BYTES_MAX))
-        .layer(from_fn_with_state(names, origin::guard))
+        .layer(from_fn_with_state(gate, gate::guard))
+        .merge(juju.layer(from_fn_with_state(juju_gate, gate::guard)))
         .with_state(protocols)
 }

@@ -5,15 +5,9 @@
 
 use std::net::SocketAddr;
 
-use api::wire::{Code, Problem};
-use axum::extract::{Request, State};
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, StatusCode, Uri, header};
-use axum::middleware::Next;
-use axum::response::Response;
+use axum::http::{HeaderMap, Uri, header};
 use lease::Quoted;
-
-use super::reply::problem_as;
 
 /// The `Host` values that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,14 +23,6 @@ impl AllowedHosts {
     /// rebinding.
     pub(crate) fn of(address: SocketAddr, has_tls: bool) -> AllowedHosts {
         if address.ip().is_loopback() && !has_tls { AllowedHosts::Loopback } else { AllowedHosts::Any }
-    }
-}
-
-/// Middleware that rejects a foreign `Host` or `Origin` with 403.
-pub(super) async fn guard(State(names): State<AllowedHosts>, request: Request, next: Next) -> Response {
-    match check(names, request.uri(), request.headers()) {
-        Ok(()) => next.run(request).await,
-        Err(message) => problem_as(StatusCode::FORBIDDEN, Problem::new(Code::BadRequest, message)),
     }
 }
 

@@ -62,7 +62,7 @@ fn error_response(status: StatusCode, error: &Problem, fields: &impl serde::Seri
         error: T,
     }
     let retry_after = error.retry_after_ms.map(|millis| HeaderValue::from(millis.div_ceil(1_000)));
-    // The code is attached for the metrics, which `overflow::guard` updates.
+    // The code is attached for the metrics, which `gate::guard` updates.
     let mut response = (status, Extension(error.code), Json(Body { error: fields })).into_response();
     if let Some(seconds) = retry_after {
         response.headers_mut().insert(header::RETRY_AFTER, seconds);

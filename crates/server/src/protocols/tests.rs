@@ -34,7 +34,7 @@ impl SilentServer {
         let second = Duration::from_secs(1);
         let service =
             Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).with_access_control(access_control));
-        let protocols = RouterState {
+        let protocols = Arc::new(Protocols {
             managed: None,
             monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
             service,
@@ -47,7 +47,7 @@ impl SilentServer {
             },
             juju: None,
             stop: stopping.clone(),
-        };
+        });
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listener = runtime

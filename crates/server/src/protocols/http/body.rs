@@ -5,26 +5,28 @@ use std::time::Duration;
 use api::wire::{Code, Problem};
 use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
-use axum::extract::{FromRequest, Request};
+use axum::extract::{DefaultBodyLimit, FromRequest, Request};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use input::message::clean;
 use lease::FRAME_BYTES_MAX;
 use serde::de::DeserializeOwned;
 
+use super::fallbacks::check_no_query;
 use crate::protocols::json;
 use crate::protocols::reply::{problem, problem_as};
 
 /// Timeout for receiving a body. Without it, a slow sender could hold a connection indefinitely.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
-/// Extractor for a parsed JSON body.
+/// Extractor for a parsed JSON body. Such a request takes no query.
 pub(super) struct Body<T>(pub(super) T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
     type Rejection = Response;
 
     async fn from_request(request: Request, state: &S) -> Result<Body<T>, Response> {
+        check_no_query(request.uri()).map_err(problem)?;
         check_type(request.headers())?;
         let RawBody(bytes) = RawBody::from_request(request, state).await?;
         json::read(&bytes).map(Body).map_err(problem)
@@ -37,8 +39,9 @@ pub(super) struct RawBody(pub(super) Bytes);
 impl<S: Send + Sync> FromRequest<S> for RawBody {
     type Rejection = Response;
 
-    async fn from_request(request: Request, state: &S) -> Result<RawBody, Response> {
+    async fn from_request(mut request: Request, state: &S) -> Result<RawBody, Response> {
         check_length(request.headers()).map_err(problem)?;
+        DefaultBodyLimit::max(FRAME_BYTES_MAX).apply(&mut request);
         match tokio::time::timeout(ARRIVES_WITHIN, Bytes::from_request(request, state)).await {
             Ok(read) => read.map(RawBody).map_err(|rejection| problem(unread(&rejection))),
             Err(_) => {

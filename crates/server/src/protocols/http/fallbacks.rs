@@ -9,24 +9,20 @@ use input::message::clean;
 
 use crate::protocols::reply::{problem, problem_as};
 
-/// Middleware that rejects a query on a path that takes none, so that no parameter is silently
-/// ignored.
+/// Middleware for the routes that take neither a query nor a JSON body.
 pub(super) async fn no_query(request: Request, next: Next) -> Response {
-    let uri = request.uri();
-    // Listing members takes a query; changing them does not.
-    let takes_one = uri.path() == "/v1/members" && request.method() == Method::GET;
-    match uri.query().filter(|query| !takes_one && !query.is_empty()) {
-        None => next.run(request).await,
-        Some(query) => {
-            let field = query.split(['=', '&']).next().unwrap_or_default();
-            let message = format!(
-                "invalid query: unknown parameter `{}`; {} takes none",
-                clean(field),
-                clean(uri.path())
-            );
-            problem(Problem::new(Code::BadRequest, message).in_field(clean(field)))
-        }
+    match check_no_query(request.uri()) {
+        Ok(()) => next.run(request).await,
+        Err(error) => problem(error),
     }
+}
+
+/// Rejects a query, so that no parameter is silently ignored.
+pub(super) fn check_no_query(uri: &Uri) -> Result<(), Problem> {
+    let Some(query) = uri.query().filter(|query| !query.is_empty()) else { return Ok(()) };
+    let field = clean(query.split(['=', '&']).next().unwrap_or_default());
+    let message = format!("invalid query: unknown parameter `{field}`; {} takes none", clean(uri.path()));
+    Err(Problem::new(Code::BadRequest, message).in_field(field))
 }
 
 /// Handles an unknown path.

@@ -183,7 +183,7 @@ pub(super) async fn wait(
     };
     let call = async move {
         let begin = |responder| protocols.service.wait(&context.caller, &wait, responder);
-        answer_when_due(protocols.clone(), &context.caller, begin).await
+        answer_when_due(&protocols, &context.caller, begin).await
     };
     with_heartbeats(&headers, call).await
 }
@@ -207,7 +207,7 @@ pub(super) async fn acquire(
 ) -> Response {
     let call = async move {
         let begin = |responder| protocols.service.acquire(&context.caller, acquire, responder);
-        answer_when_due(protocols.clone(), &context.caller, begin).await
+        answer_when_due(&protocols, &context.caller, begin).await
     };
     with_heartbeats(&headers, call).await
 }

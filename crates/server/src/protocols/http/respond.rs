@@ -85,7 +85,7 @@ pub(super) fn read_query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
 /// Runs a wait or an acquire until it completes or times out. The call ends early if the member
 /// stops or the caller's credential becomes invalid.
 pub(super) async fn answer_when_due(
-    protocols: RouterState,
+    protocols: &RouterState,
     caller: &Caller,
     begin: impl FnOnce(oneshot::Sender<CallResult>) -> Result<(PendingWait, Option<Duration>), Problem>,
 ) -> Response {
@@ -97,7 +97,7 @@ pub(super) async fn answer_when_due(
     // If the request is closed, this future is dropped. The guard then ends the call, which would
     // otherwise leak.
     let waiting = CancelGuard(waiting);
-    let mut stop = protocols.stop;
+    let mut stop = protocols.stop.clone();
     let timeout = timeout.unwrap_or(Duration::from_nanos(WAIT_DEFAULT.as_nanos()));
     let mut receiver = receiver;
     let why = tokio::select! {

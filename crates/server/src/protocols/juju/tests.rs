@@ -42,7 +42,7 @@ impl Member {
         let config = crate::Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
         let sessions = Arc::new(Registry::default());
         let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1));
-        let protocols = RouterState {
+        let protocols = Arc::new(Protocols {
             managed: None,
             monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
             service,
@@ -50,7 +50,7 @@ impl Member {
             times,
             juju: JujuState::open(&config.juju),
             stop: stopping.clone(),
-        };
+        });
         let runtime = Runtime::new().unwrap();
         let listener =
             runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });

@@ -20,19 +20,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::wire::{Code, Problem, Span};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::Version;
 use axum::http::header::CONNECTION;
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use lease::Ttl;
 
 use crate::connection_limit::Permit;
 use crate::log::LogLimiter;
-use crate::protocols::RouterState;
 use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_for_holders, is_public};
 use crate::protocols::reply::problem;
-use crate::service::retry_after_ms;
+use crate::service::{Service, retry_after_ms};
 
 /// Maximum number of overflow connections.
 pub(crate) const OVERFLOW_MAX: usize = 32;
@@ -42,31 +40,11 @@ pub(crate) const WITHIN: Duration = Duration::from_secs(2);
 
 static REJECTION_LOG: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
-/// Middleware that rejects unprivileged requests on overflow connections. It also serves the
-/// dashboard's files and counts error responses, because each further layer would cost every request
-/// an allocation.
-pub(crate) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {
-    if let Some(file) = crate::protocols::dashboard::response(&request) {
-        return file;
-    }
-    let response = match refusal(&protocols, &request) {
-        // This header tells a client that the member is full, and not merely busy.
-        Some(full) if request.version() == Version::HTTP_11 => {
-            ([(CONNECTION, "close")], problem(full)).into_response()
-        }
-        Some(full) => problem(full),
-        None => next.run(request).await,
-    };
-    if let Some(code) = response.extensions().get::<Code>() {
-        protocols.service.requests.count_rejection(*code);
-    }
-    response
-}
-
-fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
+/// The response to an unprivileged request on an overflow connection; `None` for any other request.
+pub(crate) fn rejection(service: &Service, request: &Request) -> Option<Response> {
     let limit = request.extensions().get::<Arc<Permit>>()?.beyond()?;
     let is_operators = || {
-        let principal = authenticate_locally(&protocols.service, request);
+        let principal = authenticate_locally(service, request);
         principal.is_some_and(|principal| principal.is_privileged())
     };
     let path = request.uri().path();
@@ -74,7 +52,9 @@ fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
         return None;
     }
     log_rejection(request.extensions().get::<ConnectionInfo>().map(|connection| connection.peer), limit);
-    Some(full(limit))
+    // This header tells a client that the member is full, and not merely busy.
+    let close = (request.version() == Version::HTTP_11).then_some([(CONNECTION, "close")]);
+    Some((close, problem(full(limit))).into_response())
 }
 
 /// The error for a connection beyond the limit.
