@@ -182,9 +182,8 @@ struct Measurements {
 }
 
 impl Measurements {
-    /// The slowdown for the database, the followed member, and the nearest `count` other voters.
-    fn slowdown(&self, quorum: &Quorum, count: usize) -> Slowdown {
-        lease::planted!(TimeoutsIgnoreRoundTrips => return Slowdown::NONE);
+    /// The longest round trip to the followed member and the nearest `count` other voters.
+    fn round_trip(&self, quorum: &Quorum, count: usize) -> Option<Duration> {
         let rank = |id: &u64| {
             let samples = self.peers.get(id)?;
             Some((samples.age >= PEER_ABSENT_ROUNDS, samples.lowest(PEER_SAMPLES)?))
@@ -193,8 +192,13 @@ impl Measurements {
         peers.sort_unstable();
         peers.truncate(count);
         peers.extend(quorum.followed.as_ref().and_then(rank));
-        let round_trips = peers.into_iter().map(|(_, round_trip)| round_trip.min(PEER_ROUND_TRIP_MAX));
-        let longest = round_trips.chain(self.database.lowest(DATABASE_SAMPLES)).max();
+        peers.into_iter().map(|(_, round_trip)| round_trip.min(PEER_ROUND_TRIP_MAX)).max()
+    }
+
+    /// The slowdown for those members and the database.
+    fn slowdown(&self, quorum: &Quorum, count: usize) -> Slowdown {
+        lease::planted!(TimeoutsIgnoreRoundTrips => return Slowdown::NONE);
+        let longest = self.round_trip(quorum, count).max(self.database.lowest(DATABASE_SAMPLES));
         let configured = Slowdown::between(self.election_timeout_floor, self.election_timeout_min);
         Slowdown::NONE.with_delay(longest.unwrap_or_default()).max(configured)
     }
@@ -208,6 +212,7 @@ pub(crate) struct Timing {
     slowdown: AtomicU32,
     /// The same for the farthest voter. It is at least `slowdown`.
     farthest_slowdown: AtomicU32,
+    commit_round_trip_nanos: AtomicU64,
     write_nanos: AtomicU64,
     has_slow_writes: AtomicBool,
 }
@@ -238,6 +243,9 @@ impl Timing {
         self.slowdown.store(slowdown.0, Ordering::Relaxed);
         let farthest = measured.slowdown(quorum, usize::MAX).max(self.farthest_slowdown().decayed());
         self.farthest_slowdown.store(farthest.0, Ordering::Relaxed);
+        // A commit needs one voter less than an election without the leader.
+        let commit = measured.round_trip(quorum, quorum.needed.saturating_sub(1)).unwrap_or_default();
+        self.commit_round_trip_nanos.store(commit.as_nanos() as u64, Ordering::Relaxed);
     }
 
     /// Allows at once for the target of a leadership transfer. Otherwise the near members would elect
@@ -278,6 +286,11 @@ impl Timing {
     pub(crate) fn round_trip(&self, member: u64) -> Duration {
         let measured = self.measurements();
         measured.peers.get(&member).and_then(|samples| samples.lowest(PEER_SAMPLES)).unwrap_or_default()
+    }
+
+    /// On a leader, the round trip to the followers that a commit needs. Zero with PostgreSQL.
+    pub(crate) fn commit_round_trip(&self) -> Duration {
+        Duration::from_nanos(self.commit_round_trip_nanos.load(Ordering::Relaxed))
     }
 
     pub(crate) fn write_time(&self) -> Duration {

@@ -1,6 +1,6 @@
 //! The batcher: groups waiting commands into log entries.
 //!
-//! One entry carries up to 1,024 commands or about 64 KiB, and at most two entries are in flight.
+//! One entry carries up to 1,024 commands or about 64 KiB, and only a few entries are in flight.
 //! `batch_delay` decides how long commands collect for the next one.
 //!
 //! Commands are served by class: first extends, then releases, then acquires and operators'

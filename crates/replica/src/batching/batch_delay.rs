@@ -10,6 +10,7 @@
 //!   the previous batch left commands behind     at once
 //!   `ready_size` commands wait                  at once
 //!   a log entry is in flight                    not before it completes, or `max_delay` has passed
+//!   as many wait as the previous batch had      at once
 //!   the previous batch was large                `percent` of a round trip after the previous one
 //!   it had at least a quarter of that size      after a proportional part of that delay
 //!   otherwise                                   at once
@@ -68,13 +69,20 @@ impl BatchDelay {
 
     /// How many commands must join the `waiting` ones to end the delay.
     pub(crate) fn commands_missing(&self, waiting: usize) -> usize {
+        // Once all callers of the previous batch are back, a delay would only leave processors idle.
+        let previous_size = self.previous.map_or(usize::MAX, |(_, size)| size);
+        self.rule.ready_size.min(previous_size).saturating_sub(waiting)
+    }
+
+    /// How many commands must join the `waiting` ones for a batch beside one in flight.
+    pub(crate) fn overlap_commands_missing(&self, waiting: usize) -> usize {
         self.rule.ready_size.saturating_sub(waiting)
     }
 
     /// Returns the earliest time for the next batch while `waiting` commands wait for it, or `None`
     /// if it may be sent at once.
     pub(crate) fn not_before(&self, waiting: usize) -> Option<Mono> {
-        let (sent_at, size) = self.previous.filter(|_| waiting < self.rule.ready_size)?;
+        let (sent_at, size) = self.previous.filter(|_| self.commands_missing(waiting) > 0)?;
         // With the whole delay, one burst could keep batches large at a moderate rate.
         let (size, large) = (size as u64, self.rule.large_size as u64);
         let delay = Ttl::from_nanos(self.delay.as_nanos() * size.min(large) / large);
@@ -105,10 +113,18 @@ mod tests {
 
     #[test]
     fn large_batch_delays_the_next_until_enough_commands_wait() {
-        let delay = after_batch(32, 0);
+        let delay = after_batch(300, 0);
         assert_eq!(delay.not_before(255), Some(Mono(14 * MS)));
         assert_eq!(delay.not_before(256), None);
         assert_eq!(after_batch(8, 0).not_before(1), Some(Mono(11 * MS)));
+    }
+
+    #[test]
+    fn delay_ends_once_as_many_wait_as_the_previous_batch_had() {
+        let delay = after_batch(32, 0);
+        assert_eq!(delay.not_before(31), Some(Mono(14 * MS)));
+        assert_eq!(delay.not_before(32), None);
+        assert_eq!(delay.overlap_not_before(32), Some(Mono(14 * MS)));
     }
 
     #[test]

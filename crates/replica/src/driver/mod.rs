@@ -1,7 +1,7 @@
 //! The driver: the single task that handles all requests of a member.
 //!
 //! ```text
-//!  leader:    inbox ─▶ unchecked ─▶ check ─▶ batcher ─▶ sealed ─▶ in flight (2) ─▶ answered
+//!  leader:    inbox ─▶ unchecked ─▶ check ─▶ batcher ─▶ sealed ─▶ in flight ─────▶ answered
 //!                  would be refused │         ▲   ▲                  │
 //!                                   ▼  passes │   └── not appended ──┘
 //!                                barrier ─▶ check again ─▶ refused

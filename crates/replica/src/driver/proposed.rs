@@ -3,17 +3,23 @@
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use lease::{Token, Ttl};
+use lease::{BATCH_COMMANDS_MAX, Token, Ttl};
 
 use super::RETRY_DELAY;
 use crate::batching::batch::PendingCommand;
 use crate::batching::batch_delay::{BatchDelay, DelayRule};
 use crate::clock::Mono;
 use crate::engine::ProposeResult;
+use crate::timing::Timing;
 
-/// The most batches in flight.
-const IN_FLIGHT_MAX: usize = 2;
+/// The most batches in flight while the members are near each other.
+const IN_FLIGHT_NEAR: usize = 2;
+/// Each such part of a commit's network round trip allows one batch more.
+const ROUND_TRIP_PER_BATCH: Duration = Duration::from_millis(10);
+/// The most batches in flight at any distance.
+const IN_FLIGHT_MAX: usize = 16;
 
 /// Proposed batches. `P` is the engine's future of a result.
 pub(super) struct ProposedBatches<P> {
@@ -63,11 +69,23 @@ impl<P: Future<Output = ProposeResult> + Unpin> ProposedBatches<P> {
     }
 
     /// Whether another batch may be proposed.
-    pub(super) fn has_room(&self, has_slow_writes: bool, now: Mono) -> bool {
+    pub(super) fn has_room(&self, timing: &Timing, now: Mono) -> bool {
+        self.in_flight.len() < self.limit(timing) && now >= self.not_before && !self.has_revocation()
+    }
+
+    /// How many batches may be in flight now.
+    fn limit(&self, timing: &Timing) -> usize {
         // Writes do not overlap. If they are slow, a second batch only makes later commands wait for
         // one more write.
-        let in_flight_max = if has_slow_writes { 1 } else { IN_FLIGHT_MAX };
-        self.in_flight.len() < in_flight_max && now >= self.not_before && !self.has_revocation()
+        if timing.has_slow_writes() {
+            return 1;
+        }
+        // An extend waits for all commands in flight, so distance must not raise their number.
+        if self.in_flight.iter().map(|batch| batch.pending.len()).sum::<usize>() > BATCH_COMMANDS_MAX {
+            return IN_FLIGHT_NEAR;
+        }
+        let extra = timing.commit_round_trip().as_millis() / ROUND_TRIP_PER_BATCH.as_millis();
+        IN_FLIGHT_MAX.min(IN_FLIGHT_NEAR + extra as usize)
     }
 
     /// Adds a proposed batch. [`InFlight`] describes the arguments.

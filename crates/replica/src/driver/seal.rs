@@ -46,8 +46,7 @@ impl<E: Engine> Driver<E> {
     /// Seals and proposes all batches that are due, including ticks. Returns the time at which the
     /// next one is due.
     pub(super) async fn propose_batches(&mut self, now: Mono) -> Option<Mono> {
-        let has_slow_writes = self.shared.timing.has_slow_writes();
-        while self.proposed.has_room(has_slow_writes, now) {
+        while self.proposed.has_room(&self.shared.timing, now) {
             self.dismiss_revoked_waiters();
             let tick_at = self.tick_at();
             let grants = self.grants(now);

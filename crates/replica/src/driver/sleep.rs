@@ -73,7 +73,10 @@ impl<E: Engine> Driver<E> {
     pub(super) fn set_wake_thresholds(&self, wake_at: Mono) {
         let missing = |lane| match self.role {
             // A completed entry wakes the driver. So does the timeout scan, if the entry is slow.
-            Role::Leader(_) if self.batcher.len() > 0 || !self.proposed.is_idle() => {
+            Role::Leader(_) if !self.proposed.is_idle() => {
+                self.proposed.delay.overlap_commands_missing(self.batcher.len())
+            }
+            Role::Leader(_) if self.batcher.len() > 0 => {
                 self.proposed.delay.commands_missing(self.batcher.len())
             }
             Role::Follower(_) if self.batcher.len_of(lane) > 0 => {

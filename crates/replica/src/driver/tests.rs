@@ -258,8 +258,8 @@ fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
     assert!(wakes(1, &extend), "the driver must set its timer");
     assert!(!wakes(1, &extend));
     assert!(wakes(1, &Command::Claim(claim())), "claims have their own lane");
-    assert!(!wakes(125, &extend));
-    assert!(wakes(1, &extend), "128 extends end the delay");
+    assert!(!wakes(17, &extend));
+    assert!(wakes(1, &extend), "as many extends as the frame had end the delay");
 }
 
 #[test]

@@ -137,7 +137,9 @@ impl Shared {
         inbox.has_client_request = true;
         inbox.acquires.push(id);
         drop(inbox);
-        self.poke();
+        if !self.relay.defer_poke() {
+            self.poke();
+        }
         WaitId(id)
     }
 
@@ -198,7 +200,13 @@ impl Shared {
 
     pub(crate) fn leave(&self, acquire: WaitId) {
         let now = self.clock.now();
-        self.state().queue.leave(acquire.0, now);
+        let mut state = self.state();
+        // Every acquire over HTTP ends with this call, usually after its answer.
+        if state.queue.claim(acquire.0).is_none() {
+            return;
+        }
+        state.queue.leave(acquire.0, now);
+        drop(state);
         self.poke();
     }
 

@@ -1,5 +1,6 @@
 //! Tests a leader's claims: their batches, and acquires that lose their caller before the grant.
 
+mod batches;
 mod patience;
 mod revocations;
 
@@ -288,31 +289,6 @@ fn new_leader_drops_its_sync_with_the_old_one() {
     rig.driver.engine.leads = true;
     rig.step();
     assert!(!rig.driver.poll_outcomes(&mut cx));
-}
-
-#[test]
-fn commands_that_arrive_during_an_entry_share_the_next() {
-    let mut rig = Rig::leading();
-    let shared = Arc::clone(&rig.shared);
-    let wakes = || {
-        submit(&shared, Command::Claim(claim()));
-        shared.poll_poked(&Context::from_waker(std::task::Waker::noop()))
-    };
-    assert!(wakes());
-    rig.step();
-    rig.driver.set_wake_thresholds(Mono(u64::MAX));
-    assert!(!wakes());
-    rig.step();
-    assert!(!wakes());
-    assert_eq!(rig.take_claims().len(), 1);
-    rig.commit();
-    assert_eq!(rig.proposals.lock().unwrap().len(), 1);
-    assert_eq!(rig.take_claims().len(), 2);
-
-    rig.commit();
-    assert!(!wakes(), "this claim arrives before the thresholds are lowered");
-    rig.driver.set_wake_thresholds(Mono(u64::MAX));
-    assert!(rig.shared.poll_poked(&Context::from_waker(std::task::Waker::noop())));
 }
 
 #[test]
