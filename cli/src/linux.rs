@@ -10,6 +10,9 @@ pub(crate) use crate::commands::load::Command as Load;
 pub(crate) use crate::commands::run::{Run, run};
 use crate::{commands, process_one};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Whether a server can listen on an address that another socket has bound with SO_REUSEADDR.
 pub(crate) const SHARES_BOUND_PORTS: bool = true;
 

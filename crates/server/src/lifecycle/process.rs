@@ -31,6 +31,7 @@ pub fn serve(config: Config) -> Result<(), ServeError> {
 pub fn serve_with(config: Config, on_listening: &dyn Fn()) -> Result<(), ServeError> {
     let set_level = log::start(config.log_level, config.log_format);
     exit_on_replica_panic();
+    system::disable_huge_pages();
     if !system::SUPPORTS_PRODUCTION && !config.dev {
         tracing::warn!("this system is for development only: run production members on Linux");
     }

@@ -39,6 +39,13 @@ pub(crate) fn rename_thread(name: &CStr) {
     let _ = nix::sys::prctl::set_name(name);
 }
 
+/// Many systems use transparent huge pages by default, which make unused parts of the heap resident.
+pub(crate) fn disable_huge_pages() {
+    if let Err(error) = nix::sys::prctl::set_thp_disable(true) {
+        tracing::debug!(%error, "could not disable transparent huge pages");
+    }
+}
+
 /// Adds to this thread's `nice` value.
 pub(crate) fn lower_thread_priority(increment: i32) {
     // `None` means the calling thread.

@@ -42,6 +42,8 @@ pub(crate) fn abstract_address(_: &[u8]) -> io::Result<SocketAddr> {
 
 pub(crate) fn rename_thread(_: &CStr) {}
 
+pub(crate) fn disable_huge_pages() {}
+
 /// A `nice` value would apply to the whole process.
 pub(crate) fn lower_thread_priority(_: i32) {}
 
