@@ -74,6 +74,8 @@ struct Guardian {
     /// `None` unless the command is running. `probe` is `None` unless a health check is running.
     command: Option<ReaperHandle>,
     probe: Option<ReaperHandle>,
+    /// Whether a health check was ever started. Its descendants may still run.
+    has_probed: bool,
     /// See [`Program::drains`].
     drains: bool,
     drain: Option<Drain>,
@@ -146,6 +148,7 @@ impl Guardian {
             belief: None,
             command: None,
             probe: None,
+            has_probed: false,
             drains: false,
             drain: None,
             phase: Phase::Waiting,
@@ -279,6 +282,7 @@ impl Guardian {
         let argv = ["sh".into(), "-c".into(), script.into()];
         let started =
             File::open("/dev/null").and_then(|null| ReaperHandle::start(&argv, &self.environment, null));
+        self.has_probed = true;
         match started {
             Ok(probe) => self.probe = Some(probe),
             Err(_) => self.send(&Event::Probed(false)),
@@ -351,8 +355,9 @@ impl Guardian {
 
     fn on_command_exit(&mut self, exit: ProgramExit) -> io::Result<()> {
         let Some(handle) = &self.command else { return Ok(()) };
-        // Once the reaper is gone, the empty tree needs no scan of `/proc`.
-        if exit.is_last && self.probe.is_none() {
+        // Once the reaper is gone, the empty tree needs no scan of `/proc`. This wait has no
+        // deadline, so no other process may be left to kill.
+        if exit.is_last && !self.has_probed {
             handle.wait();
         }
         // The descendants of a command that was killed have no work to finish.
