@@ -37,7 +37,8 @@ type Config struct {
 	// the only name that the credential may use, and HOST:PID:RANDOM.
 	Holder string
 	// Credential is a bearer token. The default is the first of TENURE_CREDENTIAL, the file
-	// TENURE_TOKEN_FILE, and TENURE_TOKEN. The file is read for each request.
+	// TENURE_TOKEN_FILE, and TENURE_TOKEN. Requests follow a change of the file within a second, and
+	// at once if the cluster refuses the old token.
 	Credential string
 	// CAFile, CertFile and KeyFile are paths of PEM files, which are read for each new connection.
 	// The defaults are TENURE_CA, TENURE_CERT and TENURE_KEY.

@@ -10,7 +10,7 @@ import (
 	"tenure/internal/credentials"
 )
 
-// errRenewed is the cause of an "unauthenticated" that calls for an immediate retry.
+// errRenewed is the cause of a refusal that calls for an immediate retry.
 var errRenewed = errors.New("the credential has been replaced since")
 
 // identitySource supplies the current credentials of a client.
@@ -31,12 +31,13 @@ type securedConn struct {
 	config *tls.Config
 }
 
-// failure returns the error for an error response. After "unauthenticated", it reads the files again.
+// failure returns the error for an error response. If the member has refused the credential, it
+// reads the files again. That includes "forbidden", because a new token may have more rights.
 func (m *member) failure(problem Problem, used identity) error {
 	failure := &Error{Kind: problem.kind(), Problem: problem}
 	switch {
-	case !problem.is("unauthenticated"):
-	case used.tls != nil && used.tls != m.source.tls(connectTimeout):
+	case !problem.is("unauthenticated", "forbidden"):
+	case problem.is("unauthenticated") && used.tls != nil && used.tls != m.source.tls(connectTimeout):
 		m.pool.CloseIdle()
 		failure.cause = errRenewed
 	case used.token != m.source.token.Read(connectTimeout):
