@@ -123,7 +123,7 @@ func (c *Client) lockUnlessDone(ctx context.Context, name string, period time.Du
 			return nil, err
 		}
 		remaining := problem.Remaining.Duration()
-		if remaining > period/10 || problem.End.Ago.Duration() <= clock.Now()-began {
+		if remaining > period/10 || problem.End.Ago.Duration() <= clock.Exact()-began {
 			return nil, nil
 		}
 		// The cooldown belongs to the previous period. Skipping this run would leave a gap.

@@ -57,7 +57,7 @@ func (c *call) ownEnd() *End {
 func (c *call) endedBeforeAttempts() bool {
 	end := c.ownEnd()
 	return end != nil && !slices.ContainsFunc(c.unanswered, func(a *attempt) bool {
-		return discountDrift(end.Ago.Duration()) <= clock.Now()-a.sentAt+time.Millisecond
+		return discountDrift(end.Ago.Duration()) <= clock.Exact()-a.sentAt+time.Millisecond
 	})
 }
 

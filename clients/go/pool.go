@@ -37,7 +37,7 @@ func (c *claimant) searchPool() bool {
 // possibleSlots omits the slots that are older than the call, or that another call has returned.
 // Otherwise each timeout on a full pool would try to release every slot.
 func (c *claimant) possibleSlots(leases []State) (slots []grantID) {
-	ageMax := clock.Now() - c.began + effectMargin
+	ageMax := clock.Exact() - c.began + effectMargin
 	for _, lease := range leases {
 		if lease.Held == nil || discountDrift(lease.Held.HeldFor.Duration()) > ageMax {
 			continue

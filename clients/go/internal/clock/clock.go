@@ -100,15 +100,27 @@ func init() {
 func Exact() Instant { return process.advance(read) }
 
 // Now continues a recent reading with Go's own clock, and is never behind an earlier Exact. It can
-// miss a suspend for readingAgeMax, so only Exact may tell the program that it holds a lease.
+// miss a suspend for readingAgeMax, so use Exact to check belief, and to compare with an age that
+// the cluster has reported.
 func Now() Instant {
 	if r := recent.Load(); r != nil {
 		if age := time.Since(r.at); age >= 0 && age < readingAgeMax {
 			return process.raise(r.instant + age)
 		}
 	}
-	now := Exact()
-	recent.Store(&reading{instant: now, at: time.Now()})
+	return share(Exact)
+}
+
+// share takes a reading, and lets Now continue it.
+func share(exact func() Instant) Instant {
+	began := time.Now()
+	now := exact()
+	at := time.Now()
+	// After a pause, the reading is already old. If no time has passed, Go's clock is coarse or is
+	// the fake one of testing/synctest, and could move this clock ahead.
+	if cost := at.Sub(began); cost > 0 && cost < driftMax {
+		recent.Store(&reading{instant: now, at: at})
+	}
 	return now
 }
 

@@ -47,6 +47,17 @@ func TestOvertakenReadingDoesNotJump(t *testing.T) {
 	}
 }
 
+func TestPausedReadingIsNotShared(t *testing.T) {
+	const pause = 10 * readingAgeMax
+	before := share(func() Instant {
+		defer time.Sleep(pause)
+		return Exact()
+	})
+	if got := Now() - before; got < pause/2 {
+		t.Errorf("the clock has counted %v of a pause of %v", got, pause)
+	}
+}
+
 func TestUptimeCountsSleepAndIgnoresTheDate(t *testing.T) {
 	boot := time.Unix(1_800_000_000, 250_000_000)
 	var elapsed, dateStep time.Duration
