@@ -11,6 +11,19 @@ export function throwIfLost(error: unknown): void {
   if (error instanceof LeaseLostError) throw error;
 }
 
+/** Reads `source` only on demand. Like a field, the property can be spread and assigned. */
+function defineSignal(lease: Lease, key: keyof Lease, source: { signal: AbortSignal }): void {
+  Object.defineProperty(lease, key, {
+    enumerable: true,
+    configurable: true,
+    get: () => source.signal,
+    set(this: Lease, value: unknown): void {
+      const field = { value, writable: true, enumerable: true, configurable: true };
+      Object.defineProperty(this, key, field);
+    },
+  });
+}
+
 /** The program's view of a keeper. */
 export class HeldLease implements Lease {
   readonly name: string;
@@ -32,11 +45,8 @@ export class HeldLease implements Lease {
     this.holder = keeper.claimant.holder;
     this.token = keeper.grant.token;
     this.slot = keeper.grant.slot ?? undefined;
-    // Unlike getters of the class, these are copied by `{ ...lease }`.
-    Object.defineProperties(this, {
-      signal: { get: () => scope.signal, enumerable: true, configurable: true },
-      ending: { get: () => ending.signal, enumerable: true, configurable: true },
-    });
+    defineSignal(this, "signal", scope);
+    defineSignal(this, "ending", ending);
     this.#keeper = keeper;
     this.#session = keeper.claimant.session;
   }
