@@ -1,6 +1,6 @@
 import { type Signal, onAbort } from "./abort.js";
 import { Attempt, type Request, allowedDelay } from "./attempt.js";
-import { now, setAlarm, timers } from "./clock.js";
+import { exactNow, now, setAlarm, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import {
   type OtherClusterError,
@@ -77,7 +77,7 @@ export class Call {
     const { command } = this.request;
     if (!command || this.#unanswered.length === 0) throw errorFor(this.#refusal);
     const sentAt = Math.min(...this.#unanswered.map((attempt) => attempt.sentAt));
-    judgeRetry(command, this.#refusal, now() - sentAt);
+    judgeRetry(command, this.#refusal, exactNow() - sentAt);
     // Only a call that ends a grant gets here. Its response is the token, which `end` has too.
     return { response: this.#refusal.end as T, sentAt };
   }

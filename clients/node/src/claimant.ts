@@ -2,7 +2,7 @@ import type { Signal } from "./abort.js";
 import type { Attempt, Request } from "./attempt.js";
 import { type Belief, beliefOf } from "./belief.js";
 import { Call, type Success } from "./call.js";
-import { now, sleepUntil } from "./clock.js";
+import { exactNow, now, sleepUntil } from "./clock.js";
 import { UnknownOutcomeError, isGone, isLocked, isTransient, problemOf } from "./errors.js";
 import { drawInstance } from "./instance.js";
 import {
@@ -224,7 +224,7 @@ export class Claimant {
   /** Extends a grant if it came from the queue, or if its response took too long. */
   async #confirm(belief: Belief, deadline: number, signal: Signal): Promise<Belief> {
     const { ttlMs, value, slots, timeoutMs, stopMarginMs } = this.terms;
-    if (now() < (stopMarginMs ? belief.extendAt : belief.safeUntil)) return belief;
+    if (exactNow() < (stopMarginMs ? belief.extendAt : belief.safeUntil)) return belief;
     const { grant } = belief;
     const window = clamp(ttlMs, CONFIRMATION_MIN, CONFIRMATION_MAX);
     // Unlike an extend, a claim sets the value in every cluster version.
@@ -313,6 +313,6 @@ function isOneStep(grants: Grant[]): boolean {
 }
 
 function requireValid(belief: Belief): Belief {
-  if (now() < belief.safeUntil) return belief;
+  if (exactNow() < belief.safeUntil) return belief;
   throw new UnknownOutcomeError("the grant ended before it was confirmed: use a longer ttl");
 }

@@ -29,7 +29,8 @@ let uptimeReadAt = -Infinity;
 
 /**
  * Milliseconds since an arbitrary instant. Never decreases. It can miss a suspend for
- * `UPTIME_AGE_MAX`, so only `exactNow` may tell the program that it holds a lease.
+ * `UPTIME_AGE_MAX`, so use `exactNow` to check belief, and to compare with an age that the cluster
+ * has reported.
  */
 export function now(): number {
   const monotonic = performance.now();

@@ -1,4 +1,4 @@
-import { now, sleepUntil } from "./clock.js";
+import { exactNow, now, sleepUntil } from "./clock.js";
 import { errorFor, isDone, problemOf, usageError } from "./errors.js";
 import { execute, jobSignal, superviseJob } from "./execution.js";
 import type { Keeper } from "./keeper.js";
@@ -88,7 +88,7 @@ async function lockUnlessDone(
       const problem = problemOf(error);
       if (!problem?.end || !isDone(problem)) throw error;
       const remaining = Math.max(problem.remaining_ms ?? Infinity, 10);
-      if (remaining > periodMs / 10 || problem.end.ago_ms <= now() - began) return undefined;
+      if (remaining > periodMs / 10 || problem.end.ago_ms <= exactNow() - began) return undefined;
       if (terms.timeoutMs === undefined) terms.waitEnd += remaining;
       else if (now() + remaining > terms.waitEnd) return undefined;
       // The cooldown belongs to the previous period. Skipping this run would leave a gap.

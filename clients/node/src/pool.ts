@@ -1,6 +1,6 @@
 // The background reads of a lock call on a pool.
 
-import { RATE_MIN, now } from "./clock.js";
+import { RATE_MIN, exactNow } from "./clock.js";
 import { warn } from "./errors.js";
 import { EFFECT_MARGIN, discountDrift } from "./limits.js";
 import type { Session } from "./session.js";
@@ -31,7 +31,7 @@ export async function findPossibleSlots(
 ): Promise<GrantId[]> {
   const filter = { prefix: `${pool}/`, holder: call.holder };
   const { leases } = await session.list(filter, session.cleanup.signal);
-  const ageMax = (now() - call.beganAt) / RATE_MIN + EFFECT_MARGIN;
+  const ageMax = (exactNow() - call.beganAt) / RATE_MIN + EFFECT_MARGIN;
   const slots = [];
   for (const { name, held } of leases) {
     if (!held || discountDrift(held.held_for_ms ?? 0) > ageMax) continue;

@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import os from "node:os";
 import { after, afterEach, describe, mock } from "node:test";
 import { type Lease, LeaseLostError } from "tenure-client";
+import { exactNow } from "../dist/node/clock.js";
+import { suspendUnnoticed } from "./network.js";
 import { LONG, start, testsOn } from "./servers.js";
 
 const servers = await start(1);
@@ -42,6 +44,32 @@ describe("the cost of a lock", () => {
     assert(copy.signal.aborted && copy.ending.aborted);
   });
 
+  test("a program can replace a signal of its lease", async (client) => {
+    await using lease = await client.lock("a", LONG);
+    const signal = AbortSignal.abort();
+    assert.equal(Object.assign(Object.create(lease) as Lease, { signal }).signal, signal);
+    assert(!lease.signal.aborted);
+    assert.equal(Object.assign(lease, { ending: signal }).ending, signal);
+  });
+
+  test("no work starts under a grant that has expired in a suspend", async (client) => {
+    const { parse } = JSON;
+    // The first suspend follows the grant, and the second follows its confirmation.
+    let suspendsLeft = 2;
+    mock.method(JSON, "parse", (...args: Parameters<typeof parse>): unknown => {
+      if (suspendsLeft > 0 && args[0].includes('"confirmed":true')) {
+        suspendsLeft -= 1;
+        const stopped = stopMonotonicClock();
+        setImmediate(() => stopped.restore());
+        exactNow();
+        suspendUnnoticed(LONG.ttlMs);
+      }
+      return parse(...args);
+    });
+    await client.withLock("a", LONG, (lease) => assert(lease.held));
+    assert.equal(suspendsLeft, 0);
+  });
+
   test("each view of a lease shows a suspend at once", async (client) => {
     const views: ((lease: Lease) => boolean)[] = [
       (lease) => lease.held,
@@ -49,14 +77,11 @@ describe("the cost of a lock", () => {
       (lease) => !lease.signal.aborted,
       (lease) => !lease.ending.aborted,
     ];
-    let suspended = 0;
-    const { uptime } = os;
-    mock.method(os, "uptime", () => uptime() + suspended);
     for (const [i, believes] of views.entries()) {
       const work = (lease: Lease): void => {
         const stopped = stopMonotonicClock();
         assert(believes(lease));
-        suspended += LONG.ttlMs / 1000;
+        suspendUnnoticed(LONG.ttlMs);
         assert(!believes(lease));
         stopped.restore();
       };

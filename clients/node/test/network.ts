@@ -18,10 +18,15 @@ import { exactNow } from "../dist/node/clock.js";
 import { PATIENCE, type Servers } from "./servers.js";
 
 /** Advances the client's clock, as a suspend of the machine does. */
-export function suspend(ms: number): void {
+export function suspendUnnoticed(ms: number): void {
   const { uptime } = os;
   os.uptime = () => uptime() + ms / 1000;
-  exactNow(); // A call that starts at once must not get a deadline from before the suspend.
+}
+
+/** Also reads the clock, so that a call that starts at once gets no deadline from before. */
+export function suspend(ms: number): void {
+  suspendUnnoticed(ms);
+  exactNow();
 }
 
 function welcome(response: ServerResponse): void {
