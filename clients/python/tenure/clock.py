@@ -39,6 +39,7 @@ class Clock:
     def now(self) -> int:
         """Nanoseconds since the clock was made, on the faster of the two."""
         # Only a new interval needs the lock. A signal handler on top of it would block the extends.
+        # A lost update of `_elapsed` is harmless: it only guards against a faulty system clock.
         interval, latest = self._interval, self._elapsed
         start, before = interval
         pair = self._read()

@@ -31,7 +31,7 @@ class SilenceDetector:
         self._task: asyncio.Task[None] | None = None
 
     def expect(self, frame: int, age: float = 0.0) -> None:
-        """An acquire or wait was sent `age` seconds ago, or another call has ended without an answer."""
+        """An acquire or wait was sent `age` seconds ago, or another call has ended unanswered."""
         self._sent_at[frame] = native.monotonic() - age
         if self._task is None or self._task.done():
             self._task = self._socket.loop.create_task(self._watch())

@@ -26,9 +26,9 @@ until = functools.partial(rig.eventually, seconds=20)
 class Server(rig.Member):
     """A started member. With `secured`, it has the defaults of `tenure init`."""
 
-    def __init__(self, stack: contextlib.ExitStack, secured: bool = False) -> None:
+    def __init__(self, stack: contextlib.ExitStack, secured: bool = False, **options: Any) -> None:
         flags = ["--config=tenure/tenure.toml"] if secured else ["--dev", "--data=data"]
-        super().__init__(stack, rig.new_folder(stack, in_memory=True), flags)
+        super().__init__(stack, rig.new_folder(stack, in_memory=True), flags, **options)
         if secured:
             rig.run_tenure("init", "--listen", self.address, cwd=self.folder)
         self.start()

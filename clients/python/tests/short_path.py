@@ -1,7 +1,9 @@
 """Forces short locks, counts them, and interrupts them."""
 
+import asyncio
 import contextlib
 import inspect
+import math
 import sys
 from collections.abc import Callable
 from types import FrameType
@@ -10,19 +12,23 @@ from typing import Any
 import tenure
 
 
-def warm(session: tenure.sync.Session) -> bool:
-    """Opens a pooled connection for the next lock. False if that is not possible now."""
+def warm(session: tenure.sync.Session, count: int = 1) -> bool:
+    """Opens pooled connections for the next locks. False if that is not possible now."""
     locks = session._runner.short_locks
+    pool = locks.pool
 
     async def dial() -> None:
-        locks.pool.trim()
-        locks.pool._paused_at = float("-inf")
-        if not locks.pool._idle:
-            await locks.grow()
+        pool._paused_until = pool._suspended_until = pool._yields_until = -math.inf
+        pool.trim()
+        for _ in range(count - len(pool._idle)):
+            locks.grow()
+        pool._probe_at = math.inf  # A failed probe would empty the pool again.
+        if len(pool._idle) < count and pool.dials:
+            await asyncio.wait(pool.dials)
 
     with contextlib.suppress(tenure.Unavailable):
         session._runner.call(dial)
-    return bool(locks.pool._idle)
+    return len(pool._idle) >= count
 
 
 def at_point(point: int, action: Callable[[], object], call: Callable[[], Any]) -> Any:

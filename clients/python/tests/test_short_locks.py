@@ -10,6 +10,7 @@ import unittest
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -21,6 +22,7 @@ from short_path import at_point, interrupt, warm
 
 import tenure
 from tenure.sync import pool
+from tenure.sync.connection import Connection
 from tenure.sync.runner import Runner
 
 TERMINATED = """
@@ -91,6 +93,8 @@ class ShortLocks(ShortLockTest):
 
     def test_pool_opens_for_frequent_locks_and_closes_when_idle(self) -> None:
         connections = self.other._runner.short_locks.pool.connections
+        for _ in range(4):
+            self.other.hold(self.name).release()
         self.assertFalse(connections)
 
         def lock() -> bool:
@@ -100,6 +104,12 @@ class ShortLocks(ShortLockTest):
         until("a dial", lock)
         self.frozen.enter_context(mock.patch.object(pool, "IDLE_SECONDS", 0))
         until("no connection", lambda: not connections)
+
+    def test_pool_probes_after_it_has_grown(self) -> None:
+        locks = self.session._runner.short_locks
+        with mock.patch.object(Connection, "open", side_effect=[None, ConnectionError]):
+            locks.soon(locks.grow)
+            until("no connection", lambda: not locks.pool.connections)
 
     def test_threads_beyond_the_limit_use_the_link(self) -> None:
         self.enterContext(mock.patch.object(pool, "CONNECTIONS_MAX", 1))
@@ -133,6 +143,17 @@ class ShortLocks(ShortLockTest):
             lost = self.threads.submit(guard.lost)
             until("a listener", lambda: guard._inner._grant.listeners)
         self.assertIsNotNone(lost.result(20))
+
+    def test_two_releases_at_once_both_succeed(self) -> None:
+        for point in range(60):
+            until("a pooled connection", lambda: warm(self.session))
+            guard = self.young()
+            at_point(point, guard.release, guard.release)
+
+    def test_trim_hides_no_connection_from_a_caller(self) -> None:
+        trim = self.session._runner.short_locks.pool.trim
+        for point in range(10):
+            at_point(point, lambda: self.young().release(), trim)
 
     def test_close_releases_a_young_hold_and_ends_a_waiter(self) -> None:
         guard = self.young()
@@ -196,6 +217,30 @@ class ShortLocks(ShortLockTest):
         self.test_release_reports_a_revoke()  # The loop reads that reply.
 
 
+class FullMember(unittest.TestCase):
+    def setUp(self) -> None:
+        self.enterContext(mock.patch.object(pool, "IDLE_SECONDS", 1_000))
+        self.threads = self.enterContext(ThreadPoolExecutor(1))
+        stack = self.enterContext(contextlib.ExitStack())
+        self.server = Server(stack, variables={"TENURE_LIMITS_CONNECTIONS": "3"})
+        self.session = until("a session", self.connect)
+        self.guard = self.session.hold("a", ttl=300)
+        until("a full member", lambda: warm(self.session, 2))
+
+    def connect(self) -> Any:
+        with contextlib.suppress(tenure.Unavailable):
+            return self.enterContext(tenure.sync.connect(self.server.address))
+
+    def test_idle_and_waiting_connections_yield_to_other_sessions(self) -> None:
+        waiter = self.threads.submit(self.session.hold, "a")
+        until("a waiter", lambda: self.session.queue("a").total)
+        self.session._runner.short_locks.pool._probe_at = 0
+        for _ in range(2):
+            until("another session", self.connect, seconds=30)
+        self.guard.release()
+        self.assertTrue(waiter.result(20).is_held())
+
+
 class Balancer(unittest.IsolatedAsyncioTestCase):
     """The link's address can lead a pooled connection to another member."""
 
@@ -249,6 +294,17 @@ class Interrupts(ShortLockTest):
     def test_interrupted_hold_leaves_no_grant(self) -> None:
         # With this ttl, the grant needs a confirmation.
         self.interrupt_everywhere(lambda name: functools.partial(self.session.hold, name, ttl=300))
+
+    def test_next_claim_is_not_refused_by_an_interrupted_one(self) -> None:
+        for number in range(5):
+            until("two pooled connections", lambda: warm(self.session, 2))
+            name = f"{self.name}/{number}"
+            with (
+                mock.patch("tenure.sync.exchange.judge", side_effect=KeyboardInterrupt),
+                self.assertRaises(KeyboardInterrupt),
+            ):
+                self.session.claim(name, ttl=300, within=60)
+            self.session.claim(name, ttl=300, within=60).release()
 
     def test_interrupted_start_of_a_block_releases(self) -> None:
         self.interrupt_everywhere(lambda name: self.session.claim(name, ttl=300).__enter__)

@@ -14,7 +14,7 @@ import random
 import socket
 import ssl
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from websockets.client import ClientProtocol
 from websockets.exceptions import WebSocketException
@@ -121,8 +121,10 @@ class Connection:
             raise ValueError("not the expected reply")
         return dict(message["reply"])
 
-    async def relay(self, frame: int, is_acquire: bool) -> None:
-        """Passes messages to the link while that needs the reply to `frame`, and then closes."""
+    async def relay(self, frame: int, verb: str, is_yielding: Callable[[], bool]) -> None:
+        """Passes messages to the link while that needs the reply to `frame`, and then closes.
+        An acquire can leave earlier, because its retry keeps the place in the queue."""
+        is_acquire = verb == "acquire"
         link, reply = self.link, self.link.listen(frame)
         # Seconds since the latest ping was due. A pause of this process counts as only one.
         quiet = 0.0
@@ -131,7 +133,8 @@ class Connection:
                 while self._is_in_cluster() and quiet < LISTEN_SECONDS_MAX:
                     for message in self._messages():
                         link.take(message)
-                    if reply.done() or (is_acquire and link.cause and not self.is_readable(0)):
+                    must_move = is_acquire and (link.cause or is_yielding())
+                    if reply.done() or (must_move and not self.is_readable(0)):
                         break
                     if quiet == 0:
                         self._protocol.send_ping(b"")

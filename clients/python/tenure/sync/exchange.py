@@ -78,10 +78,10 @@ class Exchange:
             return None
         frame, verb, body, extra = attempt
         age = self._channel.clock.now() - self.sent_at
-        self._pool.pause()  # Otherwise each long wait or error would cost a handshake.
+        self._pool.pause_dials()  # Otherwise each long wait or error would cost a handshake.
 
         def resume() -> tuple[int, asyncio.Future[Reply]]:
-            relay = asyncio.create_task(connection.relay(frame, verb == "acquire"))
+            relay = asyncio.create_task(connection.relay(frame, verb, self._pool.is_yielding))
             relay.add_done_callback(lambda _: self._pool.discard(connection))
             return connection.link.adopt(frame, verb, body | extra, connection.post, age / SECOND)
 

@@ -2,9 +2,14 @@
 
 A connection is used only while its link is the session's current one. So the pool follows each
 failover, and each change of the credentials or endpoints. A caller never waits for a connection.
+
+Other sessions need the member's connections more than the pool does. So the pool regularly
+*probes* whether the member would accept one more, and closes all its connections if not.
 """
 
+import asyncio
 import collections
+import contextlib
 import math
 import weakref
 
@@ -19,31 +24,43 @@ CONNECTIONS_MAX, DIALS_MAX = 32, 4
 IDLE_SECONDS = 5.0
 #: After this many idle seconds, a connection is checked before use. The check releases the GIL.
 CHECK_SECONDS = 0.05
-#: The pause of the dials after a failed dial or an adopted attempt, in seconds.
+#: The pool grows once this many locks within IDLE_SECONDS have found no connection.
+MISSES_MIN = 16
+#: The time between two probes, in seconds.
+PROBE_SECONDS = 5.0
+#: How long the pool stays empty after a failed dial or probe, in seconds.
+YIELD_SECONDS = 30.0
+#: How long `pause_dials` and `suspend` last, in seconds.
 PAUSE_SECONDS = 2.0
 
 
 class Pool:
-    """`dial` runs on the session's loop. Any thread may call the rest."""
+    """`dial` and `probe_if_due` run on the session's loop. Any thread may call the rest."""
 
     def __init__(self, links: Links) -> None:
         #: The open connections. If an interrupted caller drops one, the interpreter closes it.
         self.connections: weakref.WeakSet[Connection] = weakref.WeakSet()
+        #: The running dials and probes.
+        self.dials: set[asyncio.Task[None]] = set()
         self._links = links
         #: The most recently used is last.
-        self._idle: collections.deque[Connection] = collections.deque()
-        self._dials = 0
-        #: On `native.monotonic()`.
-        self._missed_at = self._paused_at = -math.inf
+        self._idle: list[Connection] = []
+        #: The times of the latest misses. All times are on `native.monotonic()`.
+        self._misses = collections.deque([-math.inf], MISSES_MIN)
+        self._probe_at = math.inf
+        self._paused_until = self._suspended_until = self._yields_until = -math.inf
 
     def take(self) -> Connection | None:
         """An idle connection, if there is one."""
-        while connection := self._pop(is_newest=True):
+        while True:
+            try:
+                connection = self._idle.pop()
+            except IndexError:
+                return None
             is_recent = native.monotonic() - connection.idle_since < CHECK_SECONDS
             if self._is_current(connection) and (is_recent or not connection.is_readable(0)):
                 return connection
             self.discard(connection)
-        return None
 
     def put(self, connection: Connection) -> None:
         """Takes a connection whose call has its reply."""
@@ -55,53 +72,68 @@ class Pool:
         connection.close()
         self.connections.discard(connection)
 
-    def pause(self) -> None:
+    def pause_dials(self) -> None:
         """Postpones the next dial."""
-        self._paused_at = native.monotonic()
+        self._paused_until = native.monotonic() + PAUSE_SECONDS
+
+    def suspend(self) -> None:
+        """Makes the next calls use the link."""
+        self._suspended_until = native.monotonic() + PAUSE_SECONDS
+
+    def is_yielding(self) -> bool:
+        """Whether the member may be full."""
+        return native.monotonic() < self._yields_until
 
     def note_miss(self) -> bool:
         """A lock has found no connection. Returns whether to dial: rare locks would not gain."""
-        previous, self._missed_at = self._missed_at, native.monotonic()
-        return self._missed_at - previous < IDLE_SECONDS and self._link_to_dial() is not None
+        now = native.monotonic()
+        self._misses.append(now)
+        return now - self._misses[0] < IDLE_SECONDS and self._may_grow()
 
-    async def dial(self) -> None:
-        """Adds a connection, if the limits allow."""
-        if (link := self._link_to_dial()) is None:
-            return
-        connection = None
-        self._dials += 1
-        try:
-            connection = Connection(self._links, link)
-            self.connections.add(connection)
-            async with timers.timeout_in_ticks(CONNECT_SECONDS_MAX):
-                await connection.open()
-            self.put(connection)
-        except Exception:  # The link still serves all calls, and reports its own failures.
-            self.pause()
-        finally:
-            self._dials -= 1
-            if connection is not None and not connection.idle_since:
-                self.discard(connection)
+    def dial(self, is_probe: bool = False) -> None:
+        """Starts to open a connection, if the limits allow."""
+        if (link := self._link()) and (is_probe or self._may_grow()):
+            self._probe_at = native.monotonic() + (PROBE_SECONDS if is_probe else 0)
+            dial = asyncio.create_task(self._open(link, is_probe))
+            self.dials.add(dial)
+            dial.add_done_callback(self.dials.discard)
+
+    def probe_if_due(self) -> None:
+        """A probe is due after each growth, and then every PROBE_SECONDS."""
+        if self.connections and not self.dials and native.monotonic() >= self._probe_at:
+            self.dial(is_probe=True)
 
     def trim(self) -> None:
         """Closes the idle connections that `take` would not return."""
-        while connection := self._pop(is_newest=False):
-            if self._is_current(connection):
-                self._idle.appendleft(connection)
-                return
-            self.discard(connection)
+        for connection in self._idle.copy():
+            if not self._is_current(connection):
+                with contextlib.suppress(ValueError):  # A caller has just taken it.
+                    self._idle.remove(connection)
+                    self.discard(connection)
 
-    def _pop(self, is_newest: bool) -> Connection | None:
+    async def _open(self, link: Link, is_probe: bool) -> None:
         try:
-            return self._idle.pop() if is_newest else self._idle.popleft()
-        except IndexError:
-            return None
+            with contextlib.ExitStack() as cleanup:
+                connection = Connection(self._links, link)
+                cleanup.callback(connection.close)
+                async with timers.timeout_in_ticks(CONNECT_SECONDS_MAX):
+                    await connection.open()
+                if not is_probe:
+                    cleanup.pop_all()
+                    self.connections.add(connection)
+                    self.put(connection)
+        except Exception:  # The link still serves all calls, and reports its own failures.
+            if link is self._links.settled():
+                self._yields_until = native.monotonic() + YIELD_SECONDS
+
+    def _link(self) -> Link | None:
+        is_open = native.monotonic() >= max(self._suspended_until, self._yields_until)
+        return self._links.settled() if is_open else None
 
     def _is_current(self, connection: Connection) -> bool:
         is_fresh = native.monotonic() - connection.idle_since < IDLE_SECONDS
-        return is_fresh and connection.link is self._links.settled()
+        return is_fresh and connection.link is self._link()
 
-    def _link_to_dial(self) -> Link | None:
-        has_room = len(self.connections) < CONNECTIONS_MAX and self._dials < DIALS_MAX
-        is_paused = native.monotonic() < self._paused_at + PAUSE_SECONDS
-        return self._links.settled() if has_room and not is_paused else None
+    def _may_grow(self) -> bool:
+        has_room = len(self.dials) < min(DIALS_MAX, CONNECTIONS_MAX - len(self.connections))
+        return has_room and native.monotonic() >= self._paused_until and self._link() is not None

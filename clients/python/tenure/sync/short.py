@@ -39,7 +39,6 @@ class ShortLocks:
         self.exchanges: dict[Exchange, Callable[[], object]] = {}
         #: Windows has no `poll`.
         self._is_stopped = not hasattr(select, "poll")
-        self._dials: set[asyncio.Task[None]] = set()
         self._ticker: asyncio.Task[None] | None = None
 
     def connection(self) -> Connection | None:
@@ -94,16 +93,13 @@ class ShortLocks:
             with contextlib.suppress(TenureError):  # The session is closed.
                 end()
 
-    def grow(self) -> asyncio.Task[None]:
+    def grow(self) -> None:
         """On the loop: starts a dial."""
         # Not in `__init__`: two threads of a forked child may each create a runner, and drop one.
         self.claimer.adopt_young = self.adopt
-        dial = asyncio.create_task(self.pool.dial())
-        self._dials.add(dial)
-        dial.add_done_callback(self._dials.discard)
+        self.pool.dial()
         if self._ticker is None or self._ticker.done():
             self._ticker = asyncio.create_task(self._tick())
-        return dial
 
     def _leave_release(self, grant: YoungGrant, exchange: Exchange) -> None:
         def hand_over() -> SentAttempt | None:
@@ -123,9 +119,10 @@ class ShortLocks:
     async def _tick(self) -> None:
         try:
             # A lock passes through these in this order, so the loop cannot miss it.
-            while self._dials or self.pool.connections or self.exchanges or self.holds:
+            while self.pool.dials or self.pool.connections or self.exchanges or self.holds:
                 await timers.sleep(WAKE_SECONDS)
                 self.pool.trim()
+                self.pool.probe_if_due()
                 now = self.claimer.channel.clock.now()
                 for grant, _, _ in self.holds.copy().values():
                     if now >= grant.began + ADOPT_AFTER:

@@ -117,6 +117,8 @@ class Take:
         if self._guard is not None:
             self._locks.exchanges[self._exchange] = self._undo
         if self._exchange in self._locks.exchanges:
+            # The next claim must follow the cleanup. Otherwise this call's grant could refuse it.
+            self._locks.pool.suspend()
             self._locks.soon(lambda: self._locks.abandon(self._exchange))
 
     # Whether the call is nested, or must first wait for a cleanup.

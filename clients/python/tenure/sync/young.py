@@ -51,8 +51,7 @@ class YoungGrant(Grant):
 
     def end_belief(self) -> None:
         """The first step of a release by the winning caller. Idempotent."""
-        self.is_given_up = self._has_ended = True
-        self.belief.end(Lost(self.belief.token, "released"))
+        self._mark_released()
         self._withdraw()
 
     def end(self, lost: Lost) -> None:
@@ -64,11 +63,16 @@ class YoungGrant(Grant):
     ) -> asyncio.Task[TenureError | None] | None:
         unfinished, self.unfinished = self.unfinished, None
         if unfinished is None:
+            if not self.is_won_by(self._claimer):
+                self._mark_released()  # Another caller is releasing it, so nothing is sent.
             return super().give_up(verb, fields, after)
-        self.end_belief()
         self.end(Lost(self.belief.token, "released"))
         self._keys.enter(self.key)
         return self.channel.spawn(self._send_end("release", {}, None, unfinished()))
+
+    def _mark_released(self) -> None:
+        self.is_given_up = self._has_ended = True
+        self.belief.end(Lost(self.belief.token, "released"))
 
     def _withdraw(self) -> None:
         if (hold := self._holds.get(self._lease)) and hold[0] is self:
