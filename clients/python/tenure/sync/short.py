@@ -53,7 +53,6 @@ class ShortLocks:
         if not isinstance(grant, YoungGrant) or grant.lost() or grant.belief.doom:
             return False
         exchange = Exchange(grant.channel, self.pool, self.is_stopping)
-        is_released = False
         try:
             self.exchanges[exchange] = functools.partial(self._end_release, grant, exchange)
             if not self.is_stopping() and grant.is_won_by(exchange):
@@ -61,16 +60,15 @@ class ShortLocks:
                 # Listeners run on the loop, and must learn of the end before the cluster does.
                 exchange.connection = None if grant.listeners else self.connection()
                 verdict, _ = exchange.ask("release", grant.key.body(grant.belief.token), DEADLINE)
-                is_released = verdict is Verdict.DONE
-            if is_released:
-                exchange.finish()
-                self.exchanges.pop(exchange, None)
-            else:
-                self._leave_release(grant, exchange)
+                if verdict is Verdict.DONE:
+                    exchange.finish()
+                    self.exchanges.pop(exchange, None)
+                    return True
+            self._leave_release(grant, exchange)
+            return False
         except BaseException:
             self.soon(functools.partial(self.abandon, exchange))
             raise
-        return is_released
 
     def is_stopping(self) -> bool:
         """Whether a close or a shutdown has begun. The loop then handles all calls."""
