@@ -42,7 +42,7 @@ impl Member {
         let config = crate::Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
         let sessions = Arc::new(Registry::default());
         let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1));
-        let protocols = Arc::new(Protocols {
+        let protocols = Arc::new(crate::protocols::Protocols {
             managed: None,
             monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
             service,

@@ -11,7 +11,7 @@ fn commands_that_arrive_during_an_entry_share_the_next() {
     let shared = Arc::clone(&rig.shared);
     let wakes = || {
         submit(&shared, Command::Claim(claim()));
-        shared.poll_poked(&Context::from_waker(std::task::Waker::noop()))
+        shared.poll_poked(&Context::from_waker(Waker::noop()))
     };
     assert!(wakes());
     rig.step();
@@ -27,7 +27,7 @@ fn commands_that_arrive_during_an_entry_share_the_next() {
     rig.commit();
     assert!(!wakes(), "this claim arrives before the thresholds are lowered");
     rig.driver.set_wake_thresholds(Mono(u64::MAX));
-    assert!(rig.shared.poll_poked(&Context::from_waker(std::task::Waker::noop())));
+    assert!(rig.shared.poll_poked(&Context::from_waker(Waker::noop())));
 }
 
 #[test]
@@ -58,6 +58,7 @@ fn in_flight(round_trips_ms: [u64; 2], commands: usize) -> usize {
     let (mut rig, clock) = Rig::new(true);
     rig.apply(None);
     rig.step();
+    rig.shared.timing.set_election_timeout_floor(Duration::from_millis(750));
     let answers = (2..).zip(round_trips_ms.map(Duration::from_millis)).collect();
     let quorum = Quorum::without_leader(1, Some(1), &[1, 2, 3].into());
     for round in 0..20 {
