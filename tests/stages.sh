@@ -25,7 +25,7 @@ stage slow --full 'cargo-test rustdoc deny publish slow-suites consumers kubeloc
 stage interop --full 'interop questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
 stage binaries --full 'builds source semver fuzz' 'optimized and earlier binaries, cargo install, Rust interfaces, fuzzing'
 stage sweeps --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
-stage exclusive --full 'upgrade guard exclusive-suites java-full java-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
+stage exclusive --full 'upgrade guard exclusive-suites java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
 py='build python3-venv openssl procps'
 java='default-jdk-headless maven'
@@ -81,6 +81,7 @@ part guard 'python3-venv valgrind' 'build_optimized; tests/pytest tests/system/g
 part exclusive-suites "$clients $packaging debian-archive-keyring postgresql redis-server root:tzdata" 'suites exclusive'
 part java-full "build $java openssl" 'in_memory clients/java/run test -DexcludedGroups=none -Dtenure.keys=100000'
 part java-torture "$faults $py $java" 'install_python; torture --each 4 --clients rust,java'
+part sync-torture "$faults $py" 'install_python; torture --each 4 --clients rust,sync'
 part monitoring "$browser postgresql prometheus" 'tests/monitoring/run --quick'
 part benches 'build etcd-server postgresql procps redis-server strace' benches
 part database "$faults root:postgresql" 'torture_optimized postgres --full'
