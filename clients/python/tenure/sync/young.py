@@ -34,7 +34,7 @@ class YoungGrant(Grant):
         return self._holds.setdefault(self._lease, (self, guard, copy_context()))[0] is self
 
     def is_won_by(self, party: object) -> bool:
-        """The mutex between adoption and release: the first party keeps it for ever. No party
+        """The mutex between adoption and release: the first party never unlocks it. No party
         waits, so an interrupted thread cannot block the loop, and can ask again."""
         return self._decision.setdefault("winner", party) is party
 

@@ -16,7 +16,7 @@ use crate::timing::Timing;
 
 /// The most batches in flight while the members are near each other.
 const IN_FLIGHT_NEAR: usize = 2;
-/// Each such part of a commit's network round trip allows one batch more.
+/// The round trip to the quorum, divided by this time, is the number of extra batches in flight.
 const ROUND_TRIP_PER_BATCH: Duration = Duration::from_millis(10);
 /// The most batches in flight at any distance.
 const IN_FLIGHT_MAX: usize = 16;
