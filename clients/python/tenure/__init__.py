@@ -132,4 +132,4 @@ __all__ = [
     "occurrence_key",
     "sync",
 ]
-__version__ = "0.1.3"
+__version__ = "0.1.4"

@@ -28,7 +28,7 @@ from .silence import SilenceDetector
 from .tickets import keep_ticket
 from .websocket import Socket
 
-AGENT = "tenure-python 0.1.3"
+AGENT = "tenure-python 0.1.4"
 HELLO = {"version": 1, "agent": AGENT}
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024

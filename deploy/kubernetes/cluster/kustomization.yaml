@@ -7,7 +7,7 @@ resources:
 images:
   - name: tenure
     newName: registry.example/tenure
-    newTag: 0.1.3
+    newTag: 0.1.4
 replicas:
   - name: tenure
     count: 3
