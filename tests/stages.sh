@@ -18,7 +18,7 @@ stage quick '' quick 'the Rust tests that need no other program'
 stage lints --ci 'lints java-lints book' 'formats, linters and type checkers; the links of the book'
 stage clippy --ci 'clippy doctests' 'clippy, and the examples in doc comments'
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
-stage suites --ci 'suites go node java dashboard' 'all clients, released programs and data, etcd, Juju, OpenAPI, a browser'
+stage suites --ci 'suites newest-python go node java dashboard' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
 stage slow --full 'cargo-test rustdoc deny publish slow-suites consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
@@ -45,11 +45,12 @@ part clippy '' clippy
 part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
 part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
   'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
-part suites "$clients $etcd curl haproxy nginx root:iproute2" 'suites "not slow"'
+part suites "$clients $etcd curl haproxy micromamba nginx root:iproute2" 'suites "not slow"'
+part newest-python "$py micromamba" 'with_python 3.15 tests/pytest clients/python/tests -m "not slow"'
 part go "$py" 'in_memory clients/go/run'
 part node 'build npm openssl' 'in_memory clients/node/run'
 part java "build $java openssl" 'in_memory clients/java/run'
-part dashboard "$browser" 'tests/monitoring/run tour'
+part dashboard "$browser prometheus" 'tests/monitoring/run tour'
 part torture "$faults $clients" 'install_python; torture --each 4'
 part simulations cargo-nextest 'sim_tests run --no-fail-fast --status-level slow; simulate 0 1'
 
@@ -145,15 +146,17 @@ in_memory() {
 
 # Runs the tests with these markers in each Python suite.
 suites() { # markers, pattern of the suites to leave out
-  local suite code passed=() failed=()
+  local suite name code passed=() failed=()
   for suite in clients/python/tests tests/{conformance,released} tests/system/[a-z]*/; do
     [[ $(basename "$suite") != @(${2:-}) ]] || continue
     code=0
-    tests/pytest "$suite" -m "$1" || code=$?
+    # These parts are the longest, so they resume at a suite.
+    name="${suite//\//-} $1"
+    can_skip "$name" || tests/pytest "$suite" -m "$1" || code=$?
     case $code in
-      0) passed+=("$suite") ;;
+      0) passed+=("$suite") && record_result "$name" passed ;;
       5) ;; # It has no such test.
-      *) failed+=("$suite") ;;
+      *) failed+=("$suite") && record_result "$name" FAILED ;;
     esac
   done
   echo "passed: ${passed[*]:-none}; failed: ${failed[*]:-none}"

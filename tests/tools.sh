@@ -76,10 +76,14 @@ provide() {
   for need in "${programs[@]}"; do install_tool "$need" "${tools[$need]}"; done
 } >&2
 
+install_from_conda() { # folder, package
+  micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "$2"
+}
+
 install_tool() { # name, version
   # conda-forge lacks cargo-semver-checks.
   if has_package micromamba && [ "$1" != cargo-semver-checks ]; then
-    micromamba create --yes --quiet --prefix "$PWD/target/tools/$1" --override-channels --channel conda-forge "$1=$2"
+    install_from_conda "$PWD/target/tools/$1" "$1=$2"
   else
     echo "building $1; with micromamba (https://mamba.readthedocs.io), most tools are downloaded"
     cargo install --locked --quiet --debug --root "target/tools/$1" "$1@=$2"
@@ -88,13 +92,21 @@ install_tool() { # name, version
 
 install_python() { tests/venv target/venv tests/requirements.txt; }
 
+# Runs a command with a version of Python from conda-forge, which gets environments of its own.
+with_python() { # version, command
+  local folder=$PWD/target/tools/python$1
+  [ -x "$folder/bin/python3" ] || install_from_conda "$folder" "python=$1"
+  "$folder/bin/python3" --version
+  TEST_PYTHON=$folder/bin/python$1 "${@:2}"
+}
+
 # Runs a command with a major version of PostgreSQL from conda-forge. The installation is temporary, and
 # outside target/: under root, PostgreSQL runs as another user, who may have no access to this folder.
 with_postgresql() ( # version, command
   folder=$(mktemp -d)
   trap 'rm -rf "$folder"' EXIT
   chmod 755 "$folder"
-  micromamba create --yes --quiet --prefix "$folder/postgresql" --override-channels --channel conda-forge "postgresql=$1"
+  install_from_conda "$folder/postgresql" "postgresql=$1"
   "$folder/postgresql/bin/postgres" --version
   PATH=$folder/postgresql/bin:$PATH "${@:2}"
 )

@@ -79,7 +79,7 @@ DRIVERS = [
 ]
 #: For the rules, these replace python-sync. Each forces its plain locks onto one path.
 SYNC_PATHS = [
-    Driver(name, ["env", f"DRIVER_PATH={path}", *PYTHON, "--sync"], marks=[pytest.mark.slow])
+    Driver(name, ["env", f"DRIVER_PATH={path}", *PYTHON, "--sync"])
     for name, path in {"python-sync": "loop", "python-short": "short"}.items()
 ]
 #: A driver that supports nothing. Every test of the contract must fail with it.

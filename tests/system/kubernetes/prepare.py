@@ -9,7 +9,11 @@ from rig import ROOT, TENURE_BIN, run
 from ..install.prepare import ISOLATED, install_from_conda
 
 CACHE = ROOT / "target/kubernetes"
-PACKAGES = "kubernetes-helm=4.2.0 kubernetes-server=1.34.3 kubernetes-client=1.34.3"
+PACKAGES = "kubernetes-server=1.34.3 kubernetes-client=1.34.3"
+
+
+def install_helm() -> None:
+    install_from_conda(CACHE / "helm", "kubernetes-helm=4.2.0")
 
 
 def prepare() -> None:
@@ -21,4 +25,5 @@ def prepare() -> None:
     os.environ.setdefault("RELEASE_FOLDER", folder)
 
 
-WITH_KUBERNETES = [*ISOLATED, pytest.mark.prepare(call=prepare)]
+WITH_HELM = pytest.mark.prepare(call=install_helm)
+WITH_KUBERNETES = [*ISOLATED, WITH_HELM, pytest.mark.prepare(call=prepare)]

@@ -9,9 +9,9 @@ from rig import ROOT
 from ..install.kubelet import Manifest
 from ..install.support import Case
 from .case import CHART
-from .prepare import WITH_KUBERNETES
+from .prepare import WITH_HELM
 
-pytestmark = WITH_KUBERNETES
+pytestmark = WITH_HELM
 
 #: The fields of a `spec` that an upgrade cannot change.
 IMMUTABLE = ("clusterIP", "podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")

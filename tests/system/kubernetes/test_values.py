@@ -9,9 +9,9 @@ from rig import ROOT
 from ..install.kubelet import Manifest, find
 from ..install.support import Case, Result, output
 from .case import CHART, required_values
-from .prepare import WITH_KUBERNETES
+from .prepare import WITH_HELM
 
-pytestmark = WITH_KUBERNETES
+pytestmark = WITH_HELM
 
 ENABLED = {"enabled": True}
 EVERYTHING = {
