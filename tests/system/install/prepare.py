@@ -75,7 +75,8 @@ def install_go() -> None:
 
 def install_npm_tools() -> None:
     flags = ("--ignore-scripts", "--no-audit", "--prefer-offline")
-    run("npm", "install", *flags, "--prefix", NPM_TOOLS, "verdaccio@6.1.6", "pnpm@9.15.9")
+    packages = ("verdaccio@6.1.6", "pnpm@9.15.9", "@yarnpkg/cli-dist@4.19.0")
+    run("npm", "install", *flags, "--prefix", NPM_TOOLS, *packages)
 
 
 def install_kubectl() -> None:

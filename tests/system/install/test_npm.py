@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from rig import reserve_address, start_server
+from rig import Process, reserve_address, start_server
 
 from .prepare import NPM_TOOLS, VERSION, WITH_ALL_PLATFORMS, install_npm_tools
 from .support import HOST, Case, Shell, released_for_all, run
@@ -23,6 +23,11 @@ SYSTEMS = {
     ("linux", "x64", "musl"): ["x86_64-linux-static"],
 }
 LAUNCHER = "node_modules/.bin/tenure"
+KIT_PROGRAM = """
+import { startServer } from "tenure-client/testing";
+await (await startServer()).close();
+"""
+JOB = "trap 'exit 9' TERM; echo started; while :; do sleep 1; done"
 
 
 class Project(Case):
@@ -47,6 +52,30 @@ class Project(Case):
         server = self.serve(f"{launcher} serve --dev")
         self.assertEqual(Path(f"/proc/{server.pid}/exe").resolve().parent.name, platform)
         self.assertEqual(server.stop(signal.SIGTERM), 0)
+
+    def assert_works_with_yarn(self, package: str, linker: str) -> None:
+        settings = {
+            "nodeLinker": linker,
+            "enableTelemetry": False,
+            "npmMinimalAgeGate": 0,
+            "npmRegistryServer": f"http://{self.address}",
+            "unsafeHttpWhitelist": [self.address.rpartition(":")[0]],
+        }
+        (self.folder / ".yarnrc.yml").write_text(json.dumps(settings))
+        (self.folder / "bin/yarn").symlink_to(NPM_TOOLS / "node_modules/.bin/yarn")
+        self.sh("rm -rf node_modules package-lock.json; echo {} >package.json")
+        self.sh(f"yarn add --dev {package} '{released_for_all('tenure-client-*.tgz')}'")
+
+        server = self.serve("yarn tenure serve --dev")
+        self.stack.callback(server.stop)  # SIGKILL would end only Yarn.
+        self.sh("echo 'exit 7' | yarn tenure run first -- sh", code=7)
+        job = Process(self.stack, self.folder / "job.log")
+        job.spawn([*self.sh.prefix, "yarn", "tenure", "run", "second", "--", "sh", "-c", JOB])
+        job.wait_until(lambda output: "started" in output)
+        self.assertEqual(job.stop(signal.SIGTERM), 9)
+
+        (self.folder / "kit.mjs").write_text(KIT_PROGRAM)
+        self.sh("yarn node kit.mjs")
 
 
 class Registry(Project):
@@ -86,6 +115,12 @@ class Registry(Project):
         of_test_kits = self.sh("node --print 'require.resolve(\"tenure-server/bin/tenure\")'")
         self.assert_becomes_the_program(of_test_kits, HOST)
 
+    def test_yarn_with_plug_and_play(self) -> None:
+        self.assert_works_with_yarn("tenure-server", "pnp")
+
+    def test_yarn_with_node_modules(self) -> None:
+        self.assert_works_with_yarn("tenure-server", "node-modules")
+
 
 class File(Project):
     def setUp(self) -> None:
@@ -102,6 +137,9 @@ class File(Project):
         self.clean_install("win32", "x64")
         self.clean_install("darwin", "arm64")
         self.sh("test -x node_modules/tenure-server/libexec/aarch64-macos/tenure")
+
+    def test_yarn_with_plug_and_play(self) -> None:
+        self.assert_works_with_yarn("./tenure-server-*.tgz", "pnp")
 
     def test_launcher_works_with_busybox_and_without_getconf(self) -> None:
         run("busybox", "--install", "-s", self.folder / "bin")
