@@ -89,9 +89,10 @@ install_program() { # program, destination
   chmod 755 "$2"
 }
 
-# Every program contains the font DejaVu Sans, for its charts. A static program also contains musl,
-# parts of which Zig replaces.
+# Every program contains the font DejaVu Sans, for its charts. A program for Linux also contains
+# mimalloc. A static one contains musl too, parts of which Zig replaces.
 install_licences() { # program, folder
   install -D -m 644 -t "$2" "$checkout"/{LICENSE,crates/loadtest/LICENSE-DejaVu}
-  [[ $(platform_of "$1") != *-static ]] || install -m 644 -t "$2" "$checkout"/deploy/licences/*
+  [[ $(platform_of "$1") != *-linux* ]] || install -m 644 -t "$2" "$checkout"/deploy/licences/LICENSE-mimalloc
+  [[ $(platform_of "$1") != *-static ]] || install -m 644 -t "$2" "$checkout"/deploy/licences/LICENSE-{musl,Zig}
 }

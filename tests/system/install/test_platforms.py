@@ -130,6 +130,10 @@ class Contents(Case):
         with zipfile.ZipFile(released_for_all("*musllinux*x86_64.whl")) as wheel:
             self.assertIn("/LICENSE-musl", str(wheel.namelist()))
 
+    def test_programs_for_linux_come_with_the_licence_of_mimalloc(self) -> None:
+        for pattern in (f"npm-*-x86_64-linux-{VERSION}.tgz", "*-aarch64-linux-static.tar.gz"):
+            self.assertIn("/LICENSE-mimalloc", run("tar", "-tf", released_for_all(pattern)))
+
     def test_bill_of_materials_covers_all_platforms(self) -> None:
         bill = json.loads(released_for_all("*.cdx.json").read_text())
         platforms = {
@@ -139,4 +143,5 @@ class Contents(Case):
         self.assertEqual(bill["metadata"]["component"]["type"], "application")
         self.assertEqual(platforms["ring"], run(rig.ROOT / "deploy/compile", "--list").split())
         self.assertEqual(platforms["musl"], ["aarch64-linux-static", "x86_64-linux-static"])
+        self.assertEqual(platforms["mimalloc"], [it for it in platforms["ring"] if "linux" in it])
         self.assertIn(["aarch64-macos"], platforms.values())
