@@ -256,8 +256,27 @@ impl Cluster {
     /// Explains why the cluster is unhealthy. Returns `None` if all members serve and have caught
     /// up.
     pub(crate) fn health_problem(&self) -> Option<String> {
+        self.problem_at(self.newest_applied())
+    }
+
+    /// Like `health_problem`, for a check that looks only once. An idle follower reads the database
+    /// every 100 ms, so it gets two such reads to apply the entries that exist now.
+    pub(crate) async fn lasting_health_problem(&self) -> Option<String> {
+        let newest = self.newest_applied();
+        let only_lags = self.problem_at(0).is_none() && self.problem_at(newest).is_some();
+        if only_lags && self.database.is_some() {
+            executor::sleep(200 * MILLI).await;
+        }
+        self.problem_at(newest)
+    }
+
+    fn newest_applied(&self) -> u64 {
+        self.status().values().flatten().map(|it| it.applied).max().unwrap_or(0)
+    }
+
+    /// A member has caught up if it is near the entry `newest`.
+    fn problem_at(&self, newest: u64) -> Option<String> {
         let status = self.status();
-        let newest = status.values().flatten().map(|it| it.applied).max().unwrap_or(0);
         if self.leader().is_none() {
             return Some("no member leads".to_owned());
         }

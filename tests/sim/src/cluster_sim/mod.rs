@@ -367,7 +367,7 @@ fn begin_job_users(number: usize, cluster: &Cluster, schedule: Schedule) -> Inca
 /// help it.
 async fn check_recovery(cluster: &Cluster) {
     executor::sleep(cluster::RECOVERY_TIMEOUT).await;
-    if let Some(problem) = cluster.health_problem() {
+    if let Some(problem) = cluster.lasting_health_problem().await {
         checker::record_check("the cluster heals", Err(problem));
     }
     let before = checker::grants();

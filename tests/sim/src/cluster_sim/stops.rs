@@ -60,7 +60,7 @@ pub(super) async fn run(store: Store) {
     // This front end ignores cancellations, so abandoned acquires can fill the queue of the only
     // lease. Require a healthy cluster, but no confirmed grant.
     sleep(RECOVERY_TIMEOUT).await;
-    checker::record_check("the cluster heals", cluster.health_problem().map_or(Ok(()), Err));
+    checker::record_check("the cluster heals", cluster.lasting_health_problem().await.map_or(Ok(()), Err));
     checker::close();
     std::future::pending::<()>().await;
 }
