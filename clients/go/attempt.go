@@ -17,13 +17,13 @@ var errNoConnection = errors.New("no connection before the deadline")
 
 // request describes a call, which can take several attempts.
 type request struct {
-	path     string        // with its query; if empty, the call only verifies a member
-	body     *command      // nil for a read
-	deadline clock.Instant // when the call gives up
-	waitEnd  clock.Instant // when an acquire leaves the queue
-	patience time.Duration // when to try another member too; 0 means patienceMax
-	pauseMax time.Duration // the longest pause between attempts; 0 means no limit
-	nextSeq  func() uint64 // set for claims and acquires
+	path       string        // with its query; if empty, the call only verifies a member
+	body       *command      // nil for a read
+	deadline   clock.Instant // when the call gives up
+	waitEnd    clock.Instant // when an acquire leaves the queue
+	hedgeDelay time.Duration // when to try another member too; 0 means hedgeDelayMax
+	pauseMax   time.Duration // the longest pause between attempts; 0 means no limit
+	nextSeq    func() uint64 // set for claims and acquires
 
 	// waits marks a request of a call that waits for a lease. It ends with ErrOtherCluster.
 	waits bool
@@ -43,8 +43,9 @@ type request struct {
 	// onFault is optional. It receives the error of each attempt that fails or times out.
 	onFault func(error)
 
-	// slowPatience limits the growth of patience in a slow cluster; 0 means slowPatienceDefault.
-	slowPatience time.Duration
+	// slowHedgeDelay limits the growth of hedgeDelay in a slow cluster.
+	// 0 means slowHedgeDelayDefault.
+	slowHedgeDelay time.Duration
 
 	// abandon receives each attempt of a claim or acquire whose response the call has not used. It
 	// must cancel the attempt in the end.
@@ -133,7 +134,7 @@ func (a *attempt) prepare(cluster *cluster, r request, out *httpRequest) error {
 	} else if r.sendsDate {
 		out.path += fmt.Sprint("&now_ms=", time.Now().UnixMilli())
 	}
-	a.delayMax = r.allowedDelay(a.sentAt)
+	a.delayMax = r.keepAliveDelay(a.sentAt)
 	out.delayMax = a.delayMax
 	a.sent.Store(true)
 	return nil

@@ -25,7 +25,7 @@ type call struct {
 	newest     *attempt      // the last attempt, while it is in flight
 	detour     *member       // replaces the member in use for the next attempt
 	nextAt     clock.Instant // when to start another attempt
-	allowance  time.Duration // the timeout of newest
+	allowance  time.Duration // the hedge delay of newest, plus its keep-alive delay
 	connectBy  clock.Instant // when the head start of newest ends; 0 if it has none
 	failures   int           // consecutive failures, for the backoff
 	timeouts   int           // attempts that had no response in time
@@ -161,7 +161,7 @@ func (c *call) start(caller context.Context, now clock.Instant) {
 	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.inFlight)+1 < len(c.cluster.list()) {
 		c.connectBy = now + headStart
 	}
-	c.allowance = c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.list())) + c.allowedDelay(now)
+	c.allowance = c.nextHedgeDelay(c.cluster.responses.usual(), c.timeouts/len(c.cluster.list())) + c.keepAliveDelay(now)
 	c.nextAt = now + c.allowance
 	if c.path == pathAcquire {
 		c.nextAt = clock.Never
@@ -229,7 +229,7 @@ func (c *call) onFailure(a *attempt) {
 			c.cluster.avoid(a.member, a.remote.Address()) // Its clock may be wrong.
 		}
 		// The responses to the open attempts can still make the outcome certain.
-		c.refusal, c.nextAt, c.deadline = &problem, clock.Never, min(c.deadline, clock.Now()+patienceMax)
+		c.refusal, c.nextAt, c.deadline = &problem, clock.Never, min(c.deadline, clock.Now()+hedgeDelayMax)
 	case c.refusal == nil && a == c.newest:
 		c.scheduleRetry(a, problem)
 	}
@@ -269,10 +269,12 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 	if errors.Is(a.err, errFull) {
 		c.detour = c.cluster.detour(a.member, a.remote.Address())
 	}
-	if !problem.is("overloaded", "queued", "still_held") && a.err != errNoConnection {
+	// A healthy member gives this response if an acquire times out between two holders.
+	wasFree := c.path == pathAcquire && problem.is("no_leader") && problem.Revision != 0
+	if !wasFree && !problem.is("overloaded", "queued", "still_held") && a.err != errNoConnection {
 		c.cluster.avoid(a.member, a.remote.Address())
 	}
-	if a.sent.Load() && clock.Now()-a.sentAt > patienceMax {
+	if a.sent.Load() && clock.Now()-a.sentAt > hedgeDelayMax {
 		c.failures = 0 // The member has served a waiting call for a while.
 		clear(c.rejecting)
 	}
@@ -281,6 +283,9 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 		c.cluster.reportOutage(c.networkError())
 	}
 	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))
+	if wasFree && c.failures == 1 {
+		pause = 0
+	}
 	if clock.Now() < c.placeUntil && (problem.RetryAfter == 0 || problem.is("stopping", "draining")) {
 		pause = min(pause, returnMax-rand.N(returnMax/2))
 	}

@@ -91,7 +91,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 		r = c.claimRequest(deadline) // Unlike an extend, a claim sets the value in every cluster version.
 	}
 	r.isConfirmation = true
-	r.patience, r.slowPatience, r.pauseMax = window/3, slowPatienceDefault, min(window, c.ttl)/8
+	r.hedgeDelay, r.slowHedgeDelay, r.pauseMax = window/3, slowHedgeDelayDefault, min(window, c.ttl)/8
 	a, err := c.send(ctx, c.waiting(r))
 	if err != nil {
 		return belief{}, err
@@ -128,14 +128,14 @@ func (c *claimant) nextSeq() uint64 {
 }
 
 func (c *claimant) claimRequest(deadline clock.Instant) request {
-	return request{path: pathClaim, deadline: deadline, patience: c.ttl / 6, slowPatience: c.ttl / 4, nextSeq: c.nextSeq, body: &command{
+	return request{path: pathClaim, deadline: deadline, hedgeDelay: c.ttl / 6, slowHedgeDelay: c.ttl / 4, nextSeq: c.nextSeq, body: &command{
 		Namespace: c.client.namespace, Name: c.name, Holder: c.holderName(),
 		Instance: c.instance, Seq: c.nextSeq(), TTL: c.ttl.Milliseconds(), Value: c.value,
 	}}
 }
 
 func (c *claimant) grantRequest(path string) request {
-	return request{path: path, deadline: c.client.deadline(), patience: c.ttl / 6, slowPatience: c.ttl / 4, body: &command{
+	return request{path: path, deadline: c.client.deadline(), hedgeDelay: c.ttl / 6, slowHedgeDelay: c.ttl / 4, body: &command{
 		Namespace: c.client.namespace, Name: c.grant.Name, Token: c.grant.Token, Instance: c.instance,
 	}}
 }
@@ -152,7 +152,7 @@ func (c *claimant) releaseRequest(cooldown time.Duration) request {
 	r := c.grantRequest(pathRelease)
 	if r.body.Cooldown = cooldown.Milliseconds(); r.body.Cooldown > 0 {
 		// After an outage, an attempt must arrive before the rest of the ttl is over.
-		r.patience, r.slowPatience = min(r.patience, cooldownRetryMax), min(r.slowPatience, cooldownRetryMax)
+		r.hedgeDelay, r.slowHedgeDelay = min(r.hedgeDelay, cooldownRetryMax), min(r.slowHedgeDelay, cooldownRetryMax)
 		r.pauseMax = min(c.ttl/8, cooldownRetryMax)
 	}
 	return r

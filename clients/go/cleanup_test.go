@@ -56,7 +56,7 @@ func TestCloseReleasesTheGrantOfASlowMember(t *testing.T) {
 	// With a context that cannot end, the proxy would stop when the client closes its request.
 	detached, cancel := context.WithCancel(ctx)
 	defer cancel()
-	for path, timeout := range map[string]time.Duration{"/v1/claim": 0, "/v1/acquire": patience} {
+	for path, timeout := range map[string]time.Duration{"/v1/claim": 0, "/v1/acquire": testTimeout} {
 		proxy := proxyTo(f.config.Endpoints[0])
 		var hasArrived atomic.Bool
 		arrived, applied := make(chan struct{}), make(chan struct{})
@@ -223,7 +223,7 @@ func TestMessageNamesOneOutcome(t *testing.T) {
 			w.WriteHeader(status)
 			fmt.Fprintf(w, `{"error":%s}`, responses[status])
 		})
-		client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: patience})
+		client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: testTimeout})
 		for outcome, call := range map[error]func(context.Context) error{
 			tenure.ErrUnavailable: func(ctx context.Context) error { return failure(client.Get(ctx, "a")) },
 			tenure.ErrUnknown:     func(ctx context.Context) error { return client.Revoke(ctx, "a", 1, tenure.RevokeOptions{}) },

@@ -62,17 +62,17 @@ func TestCredentialsOverTLS(t *testing.T) {
 	t.Setenv("TENURE_ENDPOINTS", "https://"+address)
 	t.Setenv("TENURE_CA", file("ca/client.crt.edited"))
 	t.Setenv("TENURE_TOKEN", "41")
-	patient := tenure.Config{RequestTimeout: patience}
-	equal(t, as[*tenure.Error](t, try(patient)).Code, "unauthenticated")
-	check(try(tenure.Config{CertFile: file("operator/admin.crt"), KeyFile: file("operator/admin.key.edited"), RequestTimeout: patience}))
+	longTimeout := tenure.Config{RequestTimeout: testTimeout}
+	equal(t, as[*tenure.Error](t, try(longTimeout)).Code, "unauthenticated")
+	check(try(tenure.Config{CertFile: file("operator/admin.crt"), KeyFile: file("operator/admin.key.edited"), RequestTimeout: testTimeout}))
 
 	t.Setenv("TENURE_TOKEN_FILE", file("operator/admin.token.edited"))
-	check(try(patient))
+	check(try(longTimeout))
 	is(t, try(tenure.Config{CAFile: file("ca/peer.crt"), RequestTimeout: time.Second}), tenure.ErrUnavailable)
 	check(os.Chmod(file("operator/admin.token.edited"), 0o644))
-	check(try(patient))
+	check(try(longTimeout))
 	check(os.Chmod(file("operator/admin.token.edited"), 0o664))
-	is(t, try(patient), tenure.ErrInvalid)
+	is(t, try(longTimeout), tenure.ErrInvalid)
 }
 
 func TestBadConfigIsRejectedWithoutItsSecrets(t *testing.T) {
@@ -127,6 +127,6 @@ func TestCallLeavesAFullMemberThatAnswersHellos(t *testing.T) {
 		}
 	}))
 	free := fakeMember(t, "127.0.0.1:0", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
-	client := connect(t, tenure.Config{Endpoints: []string{full, free}, RequestTimeout: patience})
+	client := connect(t, tenure.Config{Endpoints: []string{full, free}, RequestTimeout: testTimeout})
 	is(t, failure(client.Get(ctx, "a")), nil)
 }

@@ -147,7 +147,7 @@ func TestMaxTimeCancelsTheJobButKeepsItsLeases(t *testing.T) {
 	}, longTTL, tenure.WithMaxTime(50*time.Millisecond), tenure.CountFailures())
 	is(t, err, tenure.ErrTimedOut)
 	equal(t, f.reported("k"), "timed_out")
-	equal(t, must(f.OnceFor(ctx, "a", "k", noJob, tenure.WithMaxTime(patience))).Ran, true)
+	equal(t, must(f.OnceFor(ctx, "a", "k", noJob, tenure.WithMaxTime(testTimeout))).Ran, true)
 }
 
 func TestTimedOutWaitIsReported(t *testing.T) {

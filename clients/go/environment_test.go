@@ -40,7 +40,7 @@ func TestTokenFileIsFollowedFromAnotherDirectory(t *testing.T) {
 	check(os.Chdir(home))
 	check(err)
 	check(os.WriteFile(folder+"/token", []byte("tenure-token-new"), 0o600))
-	until(t, func() bool { return token.Read(patience) == "tenure-token-new" })
+	until(t, func() bool { return token.Read(testTimeout) == "tenure-token-new" })
 }
 
 func TestTokenFromAPipeIsReadOnce(t *testing.T) {
@@ -52,6 +52,6 @@ func TestTokenFromAPipeIsReadOnce(t *testing.T) {
 	t.Setenv("TENURE_TOKEN_FILE", fmt.Sprint("/dev/fd/", reader.Fd()))
 	var log strings.Builder
 	token := must(credentials.LoadToken("", slog.New(slog.NewTextHandler(&log, nil))))
-	equal(t, token.Read(patience), "tenure-token-old")
+	equal(t, token.Read(testTimeout), "tenure-token-old")
 	equal(t, log.String(), "")
 }

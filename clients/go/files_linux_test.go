@@ -14,7 +14,7 @@ func TestLocksDoNotEachReadTheAccessFile(t *testing.T) {
 	content := fmt.Sprintf(`{"token":"tenure-token-a","endpoints":[%q]}`, shared.members[0].Clients)
 	check(os.WriteFile(file, []byte(content), 0o600))
 	t.Setenv("TENURE_ACCESS_FILE", file)
-	client := connect(t, tenure.Config{RequestTimeout: patience})
+	client := connect(t, tenure.Config{RequestTimeout: testTimeout})
 	events := must(syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC))
 	defer syscall.Close(events)
 	must(syscall.InotifyAddWatch(events, file, syscall.IN_OPEN))

@@ -16,7 +16,7 @@ var errRenewed = errors.New("the credential has been replaced since")
 // identitySource supplies the current credentials of a client.
 type identitySource struct {
 	token credentials.Token
-	tls   func(patience time.Duration) *tls.Config // for a new connection; nil if no endpoint uses TLS
+	tls   func(timeout time.Duration) *tls.Config // for a new connection; nil if no endpoint uses TLS
 }
 
 // identity has the credentials of one request.

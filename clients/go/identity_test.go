@@ -22,7 +22,7 @@ func TestReplacedTokenGivesItsRightsAtOnce(t *testing.T) {
 	file := t.TempDir() + "/token"
 	check(os.WriteFile(file, []byte("tenure-token-reader"), 0o600))
 	t.Setenv("TENURE_TOKEN_FILE", file)
-	client := connect(t, tenure.Config{Endpoints: []string{member.URL}, RequestTimeout: patience})
+	client := connect(t, tenure.Config{Endpoints: []string{member.URL}, RequestTimeout: testTimeout})
 	equal(t, as[*tenure.Error](t, client.Do(ctx, t.Name(), noWork, longTTL)).Code, "forbidden")
 
 	check(os.WriteFile(file, []byte("tenure-token-writer"), 0o600))

@@ -29,7 +29,7 @@ type handshakes struct{ full, resumed int }
 func newSecured(t *testing.T) *secured {
 	folder, address := startSecured(t)
 	s := &secured{folder: folder, address: address, config: tenure.Config{
-		Endpoints: []string{"https://" + address}, RequestTimeout: patience, CAFile: folder + "/ca/client.crt",
+		Endpoints: []string{"https://" + address}, RequestTimeout: testTimeout, CAFile: folder + "/ca/client.crt",
 		CertFile: folder + "/operator/admin.crt", KeyFile: folder + "/operator/admin.key",
 	}}
 	// A client of a member that still starts repeats its hello, which would disturb the counts.

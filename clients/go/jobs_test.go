@@ -83,7 +83,7 @@ func TestOverlappingGroupsDoNotDeadlock(t *testing.T) {
 	results := make(chan error)
 	for i := range 12 {
 		names := [][]string{{"a", "b"}, {"b", "c"}, {"c", "a"}}[i%3]
-		go func() { results <- must(f.LockAll(ctx, names, longTTL, tenure.WithTimeout(patience))).Unlock(ctx) }()
+		go func() { results <- must(f.LockAll(ctx, names, longTTL, tenure.WithTimeout(testTimeout))).Unlock(ctx) }()
 	}
 	for range 12 {
 		check(<-results)
@@ -94,7 +94,7 @@ func TestObserverFollowsTheElection(t *testing.T) {
 	f := setUp(t)
 	a := tenure.NewElection(f.Client, "leader", longTTL)
 	b := tenure.NewElection(f.Client, "leader", longTTL, tenure.WithHolder("b"))
-	observing, cancel := context.WithTimeout(ctx, patience)
+	observing, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	leaders := a.Observe(observing)
 	equal(t, <-leaders, tenure.Leader{})

@@ -43,7 +43,7 @@ func receive[T any](t *testing.T, channel <-chan T) T {
 	select {
 	case value := <-channel:
 		return value
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("timed out")
 		panic("unreachable")
 	}
@@ -166,7 +166,7 @@ func TestLeadAndCloseShareOneRequestTimeout(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))}
 	// The first timeout passes in a simulated suspend. A second one would outlast the test.
-	f.config.RequestTimeout = 2 * patience
+	f.config.RequestTimeout = 2 * testTimeout
 	client := connect(t, f.config)
 	c := lead(t, client, longTTL)
 	receive(t, c.terms)

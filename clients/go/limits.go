@@ -44,7 +44,6 @@ const (
 const (
 	requestTimeoutDefault = 5 * time.Second
 	connectTimeout        = 2 * time.Second
-	patienceMax           = 2 * time.Second
 	pingInterval          = 20 * time.Second
 	pingTimeout           = 10 * time.Second
 	backoffMin            = 250 * time.Millisecond
@@ -67,10 +66,14 @@ const (
 	fileAgeMax = time.Second
 	// The shortest time between two reads of the endpoints in the access file.
 	endpointsInterval = 100 * time.Millisecond
-	// The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl.
-	slowPatienceDefault = 5 * time.Second
+	// The hedge delay is the time after which a call also tries another member.
+	hedgeDelayMax = 2 * time.Second
+	// The longest hedge delay in a slow cluster, for a confirmation or a call without a ttl.
+	slowHedgeDelayDefault = 5 * time.Second
 	// How often the member writes to the response of a waiting acquire, so that no proxy closes it.
 	heartbeatInterval = 10 * time.Second
+	// How long a watch waits for its stream to begin. Each silent stream of a member doubles it.
+	streamStartTimeout = 2 * time.Second
 	// A watch ends after this many streams in a row were silent although their member responds. The
 	// last one has 8 s to begin, and a member begins or rejects a stream within 5.5 s.
 	silentStreamsMax = 3

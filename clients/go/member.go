@@ -78,7 +78,7 @@ func (m *member) connect(ctx context.Context, endpoint *url.URL) (net.Conn, erro
 	if !usesTLS(endpoint) {
 		return m.dialer.Dial(ctx, "tcp", endpoint.Host)
 	}
-	current := m.source.tls(refresh.Patience)
+	current := m.source.tls(refresh.Timeout)
 	config := current.Clone()
 	config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
 	ctx, cancel := clock.WithRunningTimeout(ctx, connectTimeout, os.ErrDeadlineExceeded)

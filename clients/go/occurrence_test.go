@@ -70,7 +70,7 @@ func TestInterruptedJobFailsWithTheCause(t *testing.T) {
 			c.interrupt(client, lease)
 			receive(t, working.Done())
 			return nil
-		}, longTTL, tenure.CountFailures(), tenure.WithTimeout(patience))
+		}, longTTL, tenure.CountFailures(), tenure.WithTimeout(testTimeout))
 		equal(t, result.Ran, true)
 		for _, want := range c.matches {
 			is(t, err, want)
@@ -121,7 +121,7 @@ func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
 func TestLeaseOutlastsALostMarkerUntilTheJobReturns(t *testing.T) {
 	t.Parallel()
 	server := tenuretest.Start(t)
-	client := connect(t, tenure.Config{Endpoints: []string{server.Endpoint}, RequestTimeout: patience})
+	client := connect(t, tenure.Config{Endpoints: []string{server.Endpoint}, RequestTimeout: testTimeout})
 	_, err := client.OnceFor(ctx, "a", "k", func(working context.Context, lease *tenure.Lease, _ string) error {
 		check(server.Lose("a/for/k"))
 		receive(t, working.Done())
@@ -130,7 +130,7 @@ func TestLeaseOutlastsALostMarkerUntilTheJobReturns(t *testing.T) {
 		return nil
 	}, longTTL)
 	equal(t, as[*tenure.LostError](t, err).Name, "a/for/k")
-	equal(t, must(client.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(patience))).Ran, true)
+	equal(t, must(client.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(testTimeout))).Ran, true)
 }
 
 func TestCancelEndsTheWaitForTheRecordOfARun(t *testing.T) {
@@ -159,7 +159,7 @@ func TestCancelEndsTheWaitForTheRecordOfARun(t *testing.T) {
 
 	// The release continues in the background, and keeps its cooldown.
 	g.target.Store(proxy)
-	equal(t, must(f.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(patience))).Ran, false)
+	equal(t, must(f.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(testTimeout))).Ran, false)
 }
 
 func TestOnceOfAConnectedClientWaitsForTheCluster(t *testing.T) {
@@ -189,7 +189,7 @@ func TestOnceBeginsAgainIfItsLeaseIsLostBeforeTheJob(t *testing.T) {
 		}
 		proxy.ServeHTTP(w, r)
 	}))
-	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: patience})
+	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: testTimeout})
 	check(failure(client.Once(ctx, "a", time.Hour, noWork, longTTL)))
 }
 

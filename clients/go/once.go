@@ -38,7 +38,8 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 	case o.slots != nil:
 		return false, invalid("bad_request", "Once cannot use a pool: remove WithSlots")
 	case o.atMostOnce || o.remember != nil || o.maxTime != 0:
-		return false, invalid("bad_request", "Once cannot use AtMostOnce, WithRemember or WithMaxTime: use OnceEach or OnceFor")
+		return false, invalid("bad_request", "Once cannot use AtMostOnce, WithRemember or WithMaxTime: use Schedule, "+
+			"or OnceFor for a job without a schedule")
 	}
 	if o.waitEnd == clock.Never {
 		o.waitEnd = began + validity

@@ -71,7 +71,7 @@ func TestOpenedClientWaitsForTheCluster(t *testing.T) {
 func TestEnvironmentLeadsOnlyToTheServerOfAKit(t *testing.T) {
 	other := shared.members[0].Clients
 	t.Setenv("TENURE_ENDPOINTS", other)
-	config := tenure.Config{RequestTimeout: patience}
+	config := tenure.Config{RequestTimeout: testTimeout}
 	early := connect(t, config)
 	t.Run("with a kit", func(t *testing.T) {
 		server := tenuretest.Start(t)

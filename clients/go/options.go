@@ -92,7 +92,7 @@ func (o options) rejectWorkOptions() error {
 
 func (o options) rejectMaxTime() error {
 	if o.maxTime != 0 {
-		return invalid("bad_request", "only Schedule, OnceEach and OnceFor limit the time of a run: remove WithMaxTime")
+		return invalid("bad_request", "this call cannot limit the time of a run: remove WithMaxTime, or use Schedule")
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (f firing) schedule(ctx context.Context, work tenure.Work, opts ...tenure.O
 
 // fire returns the attempt's state and reason, or the error.
 func (f firing) fire() string {
-	waiting, cancel := context.WithTimeout(ctx, patience)
+	waiting, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	attempt, err := f.server.FireIn(waiting, f.config.Namespace, "a")
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"tenure"
 )
 
-// patience is long enough for an overloaded machine.
-const patience = 2 * time.Minute
+// testTimeout is long enough for an overloaded machine.
+const testTimeout = 2 * time.Minute
 
 var (
 	ctx        = context.Background()
@@ -95,7 +95,7 @@ func (s *servers) connect(t *testing.T) fixture {
 	for _, member := range s.members {
 		config.Endpoints = append(config.Endpoints, member.Clients)
 	}
-	config.Namespace, config.RequestTimeout = fmt.Sprint("test/", namespaces.Add(1)), patience
+	config.Namespace, config.RequestTimeout = fmt.Sprint("test/", namespaces.Add(1)), testTimeout
 	return fixture{connect(t, config), t, config}
 }
 
@@ -131,7 +131,7 @@ var longTTL = tenure.WithTTL(time.Hour)
 
 func until(t *testing.T, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("timed out")
 		}

@@ -70,9 +70,9 @@ func TestBufferedWatchFailsAlthoughItsStreamsAreClosed(t *testing.T) {
 			suspend(18 * time.Second)
 		}
 	})
-	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: patience})
+	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: testTimeout})
 	ctx, cancel := context.WithCancel(ctx)
-	defer time.AfterFunc(patience, cancel).Stop()
+	defer time.AfterFunc(testTimeout, cancel).Stop()
 	for _, err := range client.Watch(ctx, "a", 0) {
 		is(t, err, tenure.ErrUnavailable)
 		equal(t, strings.Contains(err.Error(), "buffering"), true)
@@ -97,7 +97,7 @@ func TestWatchWarnsOfShortEmptyStreamsAndResumesPromptly(t *testing.T) {
 	var streams atomic.Int64
 	address := fakeMember(t, "127.0.0.1:0", func(http.ResponseWriter, *http.Request) { streams.Add(1) })
 	logger := slog.New(slog.NewTextHandler(&log, nil))
-	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: patience, Logger: logger})
+	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: testTimeout, Logger: logger})
 	go func() {
 		for range client.Watch(ctx, "a", 0) {
 		}

@@ -97,7 +97,7 @@ func (u Unit) length() (time.Duration, error) {
 	length, err := time.ParseDuration(string(u))
 	if err != nil || length < time.Second || length%time.Second != 0 || dayLength%length != 0 {
 		return 0, invalid("bad_request", "unit %q is invalid: use Minute, Hour, Day, Week, Month, or whole seconds that "+
-			"divide 24 hours, as in Every(15*time.Minute). For another schedule, use Schedule or OnceFor", u)
+			"divide 24 hours, as in Every(15*time.Minute). For another schedule, use Schedule", u)
 	}
 	return length, nil
 }

@@ -137,7 +137,7 @@ func (w *watcher) stream(ctx context.Context, m *member) error {
 	// The wait for a connection says nothing about the stream.
 	prepare := func(*httpRequest) error {
 		probe.Stop()
-		silence.Reset(patienceMax << w.silences[m])
+		silence.Reset(streamStartTimeout << w.silences[m])
 		return nil
 	}
 	need := transport.Need{Priority: transport.Ordinary, IsLong: true}

@@ -25,7 +25,7 @@ type Files struct {
 // While the files are unusable, as in the middle of a renewal, or while their file system hangs, it
 // returns the previous result.
 // Results with the same certificates share their session tickets.
-func (f Files) Reloader(log *slog.Logger) (func(patience time.Duration) *tls.Config, error) {
+func (f Files) Reloader(log *slog.Logger) (func(timeout time.Duration) *tls.Config, error) {
 	first, err := f.load(log)
 	if err != nil {
 		return nil, err
@@ -45,8 +45,8 @@ func (f Files) Reloader(log *slog.Logger) (func(patience time.Duration) *tls.Con
 		}
 		return config, err
 	}
-	return func(patience time.Duration) *tls.Config {
-		config, _ := loaded.GetWithin(context.Background(), patience, reload) // With a last good result, Get cannot fail.
+	return func(timeout time.Duration) *tls.Config {
+		config, _ := loaded.GetWithin(context.Background(), timeout, reload) // With a last good result, Get cannot fail.
 		mu.Lock()
 		defer mu.Unlock()
 		if !haveSameCertificates(config, current) || clock.Now()-since >= ticketsMaxAge {

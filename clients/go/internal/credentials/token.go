@@ -107,7 +107,7 @@ func (t Token) Read(waitMax time.Duration) string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
-	token, _ := t.file.loaded.GetWithin(ctx, max(waitMax, refresh.Patience), t.reload) // With a last good result, Get cannot fail.
+	token, _ := t.file.loaded.GetWithin(ctx, max(waitMax, refresh.Timeout), t.reload) // With a last good result, Get cannot fail.
 	return token
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Patience is how long Get prefers a fresh result to the last good one.
-	Patience = 250 * time.Millisecond
+	// Timeout is how long Get prefers a fresh result to the last good one.
+	Timeout = 250 * time.Millisecond
 	// If a load is overdue by this long, another one starts beside it.
 	overdueMax = 2 * time.Second
 	// loadsMax limits the loads that hang, because each can occupy a thread.
@@ -42,23 +42,23 @@ func Of[T any](first T) *Value[T] { return &Value[T]{last: &first} }
 // the load fails or is overdue, or ctx ends, Get returns the last good result. Without one, it waits
 // until ctx ends. The result of an overdue load serves later calls.
 func (v *Value[T]) Get(ctx context.Context, load func() (T, error)) (T, error) {
-	return v.GetWithin(ctx, Patience, load)
+	return v.GetWithin(ctx, Timeout, load)
 }
 
 // GetWithin is Get for a caller that lets a load take this long.
-func (v *Value[T]) GetWithin(ctx context.Context, patience time.Duration, load func() (T, error)) (T, error) {
+func (v *Value[T]) GetWithin(ctx context.Context, timeout time.Duration, load func() (T, error)) (T, error) {
 	v.mu.Lock()
 	if v.loading == nil || time.Since(v.loading.overdue) > overdueMax && v.loads < loadsMax {
 		v.loads++
 		v.started++
-		v.loading = &loading[T]{number: v.started, overdue: time.Now().Add(Patience), done: make(chan struct{})}
+		v.loading = &loading[T]{number: v.started, overdue: time.Now().Add(Timeout), done: make(chan struct{})}
 		go v.run(v.loading, load)
 	}
 	current, last := v.loading, v.last
 	v.mu.Unlock()
 	var overdue <-chan time.Time
 	if last != nil {
-		overdue = time.After(time.Until(current.overdue) + patience - Patience)
+		overdue = time.After(time.Until(current.overdue) + timeout - Timeout)
 	}
 	select {
 	case <-current.done:

@@ -27,9 +27,9 @@ func (r *responseTimes) usual() time.Duration {
 	return min(r.last[0], r.last[1])
 }
 
-// allowedDelay returns how long the member may delay an attempt, so that it shares a log entry with
-// others. The delay is at most a quarter of the attempt's timeout, and of the time to its deadline.
-func (r request) allowedDelay(now clock.Instant) time.Duration {
+// keepAliveDelay returns how long the member may delay an attempt, so that it shares a log entry
+// with others. That is at most a quarter of the hedge delay, and of the time to the deadline.
+func (r request) keepAliveDelay(now clock.Instant) time.Duration {
 	if !r.isKeepAlive {
 		return 0
 	}
@@ -40,10 +40,10 @@ func (r request) allowedDelay(now clock.Instant) time.Duration {
 	return min(keepAliveDelayMax, ttl/50).Truncate(time.Millisecond)
 }
 
-// timeout returns how long to wait for an attempt before trying another member too. rounds is the
-// number of times that every endpoint has timed out in this call.
-func (r request) timeout(usual time.Duration, rounds int) time.Duration {
-	base := min(cmp.Or(r.patience, patienceMax), patienceMax)
+// nextHedgeDelay returns how long to wait for an attempt before trying another member too. rounds
+// is the number of times that every endpoint has timed out in this call.
+func (r request) nextHedgeDelay(usual time.Duration, rounds int) time.Duration {
+	base := min(cmp.Or(r.hedgeDelay, hedgeDelayMax), hedgeDelayMax)
 	slow := max(2*usual, base<<min(rounds, 16))
-	return max(base, min(slow, cmp.Or(r.slowPatience, slowPatienceDefault)))
+	return max(base, min(slow, cmp.Or(r.slowHedgeDelay, slowHedgeDelayDefault)))
 }
