@@ -3,15 +3,15 @@ import { afterRunning, now, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import type { Priority } from "./connections.js";
 import { TenureError, UnknownOutcomeError } from "./errors.js";
+import type { HedgeLimits } from "./hedge.js";
 import * as limits from "./limits.js";
 import type { Member, Message, Remote } from "./member.js";
-import type { Patience } from "./patience.js";
 import { probe } from "./probe.js";
 import { Scope } from "./scope.js";
 import { type Command, fits } from "./wire.js";
 
 /** Describes a call, which can take several attempts. Instants are readings of `now()`. */
-export interface Request extends Patience {
+export interface Request extends HedgeLimits {
   /** A change. With neither `command` nor `read`, the call only verifies a member. */
   command?: Command;
   /** The path and query of a read. A function is called whenever an attempt is sent. */
@@ -40,7 +40,7 @@ export interface Request extends Patience {
 
 /**
  * How long the member may delay an attempt, so that it shares a log entry with others. The delay is
- * at most a quarter of the attempt's timeout, and of the time to its deadline.
+ * at most a quarter of the hedge delay, and of the time to its deadline.
  */
 export function allowedDelay({ command, deadline, isKeepAlive }: Request, sentAt: number): number {
   const ttl = isKeepAlive && command?.path === "/v1/extend" ? command.body.ttl_ms : undefined;
@@ -103,7 +103,7 @@ export class Attempt {
   }
 
   /**
-   * When the attempt's timeout begins. The wait for a connection does not count while the member
+   * When the hedge delay begins. The wait for a connection does not count while the member
    * responds to the requests ahead. No request is ahead of an extend.
    */
   get waitsSince(): number {

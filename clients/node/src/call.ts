@@ -12,7 +12,7 @@ import {
   problemOf,
   refusalOf,
 } from "./errors.js";
-import { OUTAGE_ROUNDS, PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
+import { HEDGE_DELAY_MAX, OUTAGE_ROUNDS, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
 import { type Member, OutdatedCredential } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
 import type { Problem } from "./wire.js";
@@ -37,8 +37,8 @@ export class Call {
   #unanswered: Attempt[] = [];
   /** When the next attempt is due, if there is no `#newest`. */
   #nextAt = -Infinity;
-  /** The timeout of `#newest`. */
-  #timeout = Infinity;
+  /** The hedge delay of `#newest`. */
+  #hedgeDelay = Infinity;
   #deadline: number;
   /** Consecutive failures, for the backoff. */
   #failures = 0;
@@ -118,7 +118,7 @@ export class Call {
   /** When the next attempt is due. */
   #startAt(): number {
     if (this.#refusal) return Infinity;
-    return this.#newest ? this.#newest.waitsSince + this.#timeout : this.#nextAt;
+    return this.#newest ? this.#newest.waitsSince + this.#hedgeDelay : this.#nextAt;
   }
 
   #start(time: number): void {
@@ -128,10 +128,10 @@ export class Call {
       this.#timeouts += 1;
     }
     const rounds = Math.floor(this.#timeouts / this.cluster.members.length);
-    this.#timeout = this.cluster.responses.timeout(this.request, rounds);
-    this.#timeout += allowedDelay(this.request, time);
+    this.#hedgeDelay = this.cluster.responses.hedgeDelay(this.request, rounds);
+    this.#hedgeDelay += allowedDelay(this.request, time);
     if (this.request.command?.path === "/v1/acquire") {
-      this.#timeout = Infinity;
+      this.#hedgeDelay = Infinity;
       // Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
       this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > time);
     }
@@ -167,7 +167,7 @@ export class Call {
       if (refusal.code === "unauthenticated") this.cluster.avoid(attempt.member, attempt.remote);
       this.#refusal = refusal;
       // The responses to the open attempts can still make the outcome certain.
-      this.#deadline = Math.min(this.#deadline, now() + PATIENCE_MAX);
+      this.#deadline = Math.min(this.#deadline, now() + HEDGE_DELAY_MAX);
     } else if (!this.#refusal && attempt === this.#newest) {
       this.#scheduleRetry(attempt);
     }
@@ -195,16 +195,20 @@ export class Call {
       command.body.seq = nextSeq?.();
     // A holder stays where it has a connection for its extends.
     const needsRoom = attempt.remote.isFull && this.cluster.roster.holds === 0;
-    if (needsRoom || !hasCode(problem, "overloaded", "queued", "still_held"))
-      this.cluster.avoid(attempt.member, attempt.remote);
+    // A healthy member gives this response if an acquire times out between two holders.
+    const wasFree =
+      command?.path === "/v1/acquire" && problem?.code === "no_leader" && "revision" in problem;
+    const isHealthy = wasFree || hasCode(problem, "overloaded", "queued", "still_held");
+    if (needsRoom || !isHealthy) this.cluster.avoid(attempt.member, attempt.remote);
     // The member has served a waiting call for a while.
-    if (attempt.wasSent && now() - attempt.sentAt > PATIENCE_MAX) this.#failures = 0;
+    if (attempt.wasSent && now() - attempt.sentAt > HEDGE_DELAY_MAX) this.#failures = 0;
     this.#failures += 1;
     if (this.request.isWaiting && this.#isOutage())
       this.cluster.reportOutage(this.#describeFaults());
     let pause = problem?.retry_after_ms || this.cluster.backoff(this.#failures, attempt.wasSent);
     const hasOther = this.cluster.isConnected && this.cluster.current !== attempt.member;
     if (hasOther && !attempt.wasSent) pause = 0;
+    if (wasFree && this.#failures === 1) pause = 0;
     if (command?.path === "/v1/acquire" && attempt.wasSent) this.#placeUntil = now() + PLACE_KEPT;
     const mayHurry = !problem?.retry_after_ms || hasCode(problem, "stopping", "draining");
     if (mayHurry && now() < this.#placeUntil)

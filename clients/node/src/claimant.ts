@@ -10,7 +10,7 @@ import {
   CONFIRMATION_MIN,
   COOLDOWN_RETRY_MAX,
   EARLY_LOOKS,
-  SLOW_PATIENCE_DEFAULT,
+  SLOW_HEDGE_DELAY_DEFAULT,
   WAIT_SLACK,
   clamp,
 } from "./limits.js";
@@ -119,8 +119,8 @@ export class Claimant {
     const { ttlMs } = this.terms;
     // After an outage, an attempt must arrive before the rest of the ttl is over.
     const pace = {
-      patience: Math.min(ttlMs / 6, COOLDOWN_RETRY_MAX),
-      slowPatience: Math.min(ttlMs / 4, COOLDOWN_RETRY_MAX),
+      hedgeDelay: Math.min(ttlMs / 6, COOLDOWN_RETRY_MAX),
+      slowHedgeDelay: Math.min(ttlMs / 4, COOLDOWN_RETRY_MAX),
       pauseMax: Math.min(ttlMs / 8, COOLDOWN_RETRY_MAX),
     };
     return this.#end({ path: "/v1/release", body }, cooldown > 0 ? pace : {}, signal);
@@ -236,8 +236,8 @@ export class Claimant {
       priority: "extend",
       deadline: Math.min(deadline, now() + Math.max(window, ttlMs)),
       isWaiting: timeoutMs !== 0,
-      patience: window / 3,
-      slowPatience: SLOW_PATIENCE_DEFAULT,
+      hedgeDelay: window / 3,
+      slowHedgeDelay: SLOW_HEDGE_DELAY_DEFAULT,
       pauseMax: Math.min(window, ttlMs) / 8,
     };
     const confirmed = this.#note(await this.#send(command, timing, signal));
@@ -267,8 +267,8 @@ export class Claimant {
   async #send<T>(command: Command, timing: Request, signal: Signal): Promise<Success<T>> {
     const call = new Call(this.session.cluster, {
       command,
-      patience: this.terms.ttlMs / 6,
-      slowPatience: this.terms.ttlMs / 4,
+      hedgeDelay: this.terms.ttlMs / 6,
+      slowHedgeDelay: this.terms.ttlMs / 4,
       holder: () => this.holder,
       nextSeq: () => ++this.#seq,
       ...timing,

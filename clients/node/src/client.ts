@@ -149,6 +149,8 @@ export class Client implements AsyncDisposable {
    *
    * After a success, the call waits through an outage until the cluster has recorded the run, its
    * signal aborts, or the client closes. It rejects if the run may not be recorded.
+   *
+   * If the key is a time, use `schedule` instead.
    */
   onceFor<T>(name: string, options: OnceForOptions, job: Job<T>): Promise<OccurrenceResult<T>> {
     return this.session.call(() => runOnceFor(this.session, parseName("name", name), options, job));

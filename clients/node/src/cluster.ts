@@ -2,6 +2,7 @@ import type { Signal } from "./abort.js";
 import { afterRunning, now, sleepUntil } from "./clock.js";
 import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
 import { Greeter } from "./greeter.js";
+import { ResponseTimes } from "./hedge.js";
 import { checkIsolation } from "./isolation.js";
 import {
   BACKOFF_MAX,
@@ -15,7 +16,6 @@ import {
   VERSION_INTERVAL,
 } from "./limits.js";
 import type { ClusterIdentity, HelloRequest, Member, Remote } from "./member.js";
-import { ResponseTimes } from "./patience.js";
 import type { Roster } from "./roster.js";
 import { Scope } from "./scope.js";
 

@@ -85,7 +85,10 @@ export class Election {
   /** Publishes a new value without an election. */
   async proclaim(value: string): Promise<void> {
     const lease = this.leadership?.term?.lease ?? this.lease;
-    if (!lease) throw new UsageError(`this candidate does not lead "${this.name}": campaign first`);
+    if (!lease)
+      throw new UsageError(
+        `this candidate does not lead "${this.name}": call this inside the work of lead`,
+      );
     await lease.setValue(value);
   }
 

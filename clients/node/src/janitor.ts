@@ -2,7 +2,7 @@ import type { Attempt } from "./attempt.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import { refusalOf } from "./errors.js";
-import { BACKOFF_MIN, CLEANUPS_MAX, LISTENERS_MAX, LISTEN_MAX, PATIENCE_MAX } from "./limits.js";
+import { BACKOFF_MIN, CLEANUPS_MAX, HEDGE_DELAY_MAX, LISTENERS_MAX, LISTEN_MAX } from "./limits.js";
 import { Scope } from "./scope.js";
 
 /**
@@ -67,7 +67,7 @@ export class Janitor {
       // The client closes. Its read of the lease can overtake the claim, but this response cannot.
       using grace = new Scope(this.cleanup);
       void attempt.ended.then(() => grace.abort());
-      await sleepUntil(now() + PATIENCE_MAX, grace.signal);
+      await sleepUntil(now() + HEDGE_DELAY_MAX, grace.signal);
     }
     if (attempt.endedAt === undefined) attempt.close();
     await attempt.ended;

@@ -76,9 +76,10 @@ export const VERSION_INTERVAL = 30_000;
 export const FIRST_VERSION_INTERVAL = 1_000;
 /** A connection stops reading above this many unparsed bytes. This also limits a response's head. */
 export const BUFFER_MAX = 65_536;
-export const PATIENCE_MAX = 2_000;
-/** The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl. */
-export const SLOW_PATIENCE_DEFAULT = 5_000;
+/** The longest hedge delay in a fast cluster. A response that takes longer is overdue. */
+export const HEDGE_DELAY_MAX = 2_000;
+/** The longest hedge delay in a slow cluster, for a confirmation or a call without a ttl. */
+export const SLOW_HEDGE_DELAY_DEFAULT = 5_000;
 /** How often the member writes to the response of a waiting acquire, so that no proxy closes it. */
 export const HEARTBEAT_INTERVAL = 10_000;
 /**

@@ -25,7 +25,7 @@ async function run(cluster: Cluster, member: Member): Promise<boolean> {
   if (pool.heardAt > heardAt) return false;
   const remote: Remote = {};
   // The hello may need a new connection, which takes a distant client several round trips.
-  const timeout = cluster.responses.timeout({}, 0) + Math.min(pool.dialMs, CONNECT_TIMEOUT);
+  const timeout = cluster.responses.hedgeDelay({}, 0) + Math.min(pool.dialMs, CONNECT_TIMEOUT);
   using timer = afterRunning(timeout, () => scope.abort());
   const start = now();
   await member.hello({ signal: scope.signal, remote, isBackground: true }).catch(() => {});

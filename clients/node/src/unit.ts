@@ -57,7 +57,7 @@ export function lengthOf(unit: unknown): number {
   throw usageError(
     `unit ${inspect(unit)} is invalid: use "minute", "hour", "day", "week", "month", or a number ` +
       "of milliseconds that makes whole seconds and divides 24 hours, such as 900_000. For other " +
-      "times, use schedule or onceFor",
+      "times, use schedule",
   );
 }
 

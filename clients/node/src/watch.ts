@@ -10,7 +10,7 @@ import {
   warn,
 } from "./errors.js";
 import {
-  PATIENCE_MAX,
+  HEDGE_DELAY_MAX,
   PING_INTERVAL,
   PING_TIMEOUT,
   RESPONSE_MAX,
@@ -72,7 +72,7 @@ export async function* watch(
         member,
         remote,
         withQuery("/v1/watch", { ...filter, after }),
-        PATIENCE_MAX * 2 ** (silences.get(member) ?? 0),
+        HEDGE_DELAY_MAX * 2 ** (silences.get(member) ?? 0),
         scope.signal,
       )) {
         retries = 0; // A proxy may close every idle stream. Long pauses would then delay events.
@@ -122,7 +122,7 @@ async function* stream(
   member: Member,
   remote: Remote,
   path: string,
-  patience: number,
+  timeout: number,
   signal: AbortSignal,
 ): AsyncGenerator<LeaseEvent | "begun" | "data"> {
   using scope = new Scope(signal);
@@ -136,7 +136,7 @@ async function* stream(
   const clusterId = await cluster.verify(member, signal, remote);
   let timer: Disposable | undefined;
   const compose = (): Message => {
-    timer = scope.limit(patience); // The wait for a connection is no silence of the stream.
+    timer = scope.limit(timeout); // The wait for a connection is no silence of the stream.
     return { path };
   };
   const { body } = await member

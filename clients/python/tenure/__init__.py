@@ -39,7 +39,7 @@ Modules:
     watch      a stream of changes
     belief     until when the program may act as the holder (pure)
     clock      elapsed time, as a holder must count it
-    call       retries and timeouts of one call
+    call       retries and timeouts of one call; `hedge` says when it also tries another member
     outcome    the exceptions, and what a response proves (pure)
     link       one WebSocket connection; `silence` notices that its member has stopped answering
     links      reconnects; `endpoints` has the addresses, and `race` tries them

@@ -18,6 +18,7 @@ from typing import Any
 from . import timers
 from .cancel import CancelScope
 from .clock import MS, SECOND, Clock
+from .hedge import HEDGE_DELAY_MAX, SLOW_HEDGE_DELAY_DEFAULT
 from .link import Link, Reply
 from .links import Links, pause, waiter_pause
 from .outcome import (
@@ -31,7 +32,6 @@ from .outcome import (
     judge,
     refusal,
 )
-from .patience import PATIENCE_MAX, SLOW_PATIENCE_DEFAULT
 from .version import DIRECT_SINCE, SCHEDULES_SINCE
 
 #: The shortest ttl that a namespace can allow, in seconds. A call with a shorter one is refused, so
@@ -81,9 +81,9 @@ class SentAttempt:
 class Call:
     """A call and its attempts.
 
-    `ends` is the deadline, in ns of holder time. `ttl` is the grant's ttl in seconds. `patience`
-    is the timeout of one attempt in seconds while the cluster is fast, by default a sixth of the
-    ttl. `is_keep_alive` marks a background extend, whose first attempt the member may delay.
+    `ends` is the deadline, in ns of holder time. `ttl` is the grant's ttl in seconds. `hedge_delay`
+    is in seconds, applies while the cluster is fast, and is by default a sixth of the ttl.
+    `is_keep_alive` marks a background extend, whose first attempt the member may delay.
     """
 
     def __init__(
@@ -95,7 +95,7 @@ class Call:
         *,
         ends: int | None,
         ttl: float | None = None,
-        patience: float | None = None,
+        hedge_delay: float | None = None,
         is_keep_alive: bool = False,
         first: SentAttempt | None = None,
     ) -> None:
@@ -106,15 +106,15 @@ class Call:
         self._first = first
         self._is_keep_alive = is_keep_alive
         # Shorten the backoff only if an existing grant could expire.
-        is_urgent = verb == "extend" or patience is not None or "cooldown_ms" in body
+        is_urgent = verb == "extend" or hedge_delay is not None or "cooldown_ms" in body
         self._at_stake = ttl if is_urgent else None
-        self._slow_patience = SLOW_PATIENCE_DEFAULT
-        if patience is None and ttl is not None and ttl >= TTL_SECONDS_MIN:
-            patience = ttl / 6
-            # A retry replaces the link. Short timeouts of other calls would disturb the extends.
+        self._slow_hedge_delay = SLOW_HEDGE_DELAY_DEFAULT
+        if hedge_delay is None and ttl is not None and ttl >= TTL_SECONDS_MIN:
+            hedge_delay = ttl / 6
+            # A retry replaces the link. Early retries of other calls would disturb the extends.
             if verb == "extend":
-                self._slow_patience = ttl / 4
-        self._patience = min(PATIENCE_MAX, patience or math.inf)
+                self._slow_hedge_delay = ttl / 4
+        self._hedge_delay = min(HEDGE_DELAY_MAX, hedge_delay or math.inf)
         #: Oldest first.
         self._unanswered: list[Attempt] = []
         #: The frames of overdue attempts on earlier links. Their success still counts.
@@ -201,20 +201,22 @@ class Call:
             self._links.responses.record(max(took, 0) / SECOND)
 
     # How long the member may delay the next attempt, so that it shares a log entry with others. The
-    # delay is at most a quarter of the attempt's timeout, and of the time to its deadline.
+    # delay is at most a quarter of the hedge delay, and of the time to its deadline.
     def _allowed_delay_ms(self, link: Link, now: int) -> int:
         is_first = self.frame is None
-        if not (self._is_keep_alive and is_first and link.offers_patience):
+        if not (self._is_keep_alive and is_first and link.offers_keep_alive_delay):
             return 0
         ttl_ms: int = self.body["ttl_ms"]
         if (self._ends or NEVER) - now < ttl_ms * MS // 2:
             return 0
         return min(KEEP_ALIVE_DELAY_MS_MAX, ttl_ms // 50)
 
-    # The timeout of the next attempt, in ns.
-    def _timeout(self) -> int:
+    # The hedge delay of the next attempt, in ns.
+    def _next_hedge_delay(self) -> int:
         rounds = len(self._overdue) // len(self._links.endpoints)
-        seconds = self._links.responses.timeout(self._patience, self._slow_patience, rounds)
+        seconds = self._links.responses.hedge_delay(
+            self._hedge_delay, self._slow_hedge_delay, rounds
+        )
         return int(seconds * SECOND)
 
     async def link(self) -> Link:
@@ -249,20 +251,20 @@ class Call:
         if "seq" in body:
             self._unjudged[attempt] = Abandoned(link.listen(frame), not_after - sent_at)
         delayed = sent_at + attempt.delay_max
-        overdue = NEVER if self.verb in ("acquire", "wait") else delayed + self._timeout()
+        overdue = NEVER if self.verb in ("acquire", "wait") else delayed + self._next_hedge_delay()
         try:
             while not reply.done():
                 self._check_time()
                 await link.await_reply(frame, self._left(overdue))
                 if not reply.done() and self._clock.now() >= overdue:
-                    overdue = self._clock.now() + int(self._patience * SECOND)
+                    overdue = self._clock.now() + int(self._hedge_delay * SECOND)
                     if self._links.has_alternative():
                         link.leave("an answer was overdue")
                         self._overdue.append((link, frame))
                         self._listen(attempt, reply, scope)
                         break
                     # Resending on a working connection would not help. Replace it if it is dead.
-                    link.probe(self._patience)
+                    link.probe(self._hedge_delay)
         finally:
             if not reply.done() and (link, frame) not in self._overdue:
                 link.forget(frame)
@@ -331,14 +333,20 @@ class Call:
 
     async def _back_off(self, link: Link, problem: dict[str, Any]) -> None:
         self._tries += 1
-        if problem["code"] != "overloaded" and self._links.has_alternative():
-            link.leave(f"{problem['code']}: {problem['message']}")
+        code = problem["code"]
+        # A healthy member gives this response if an acquire times out between two holders. Leaving
+        # its link would make the outcomes of the other calls unknown.
+        was_free = self.verb == "acquire" and code == "no_leader" and "revision" in problem
+        if was_free and self._tries == 1:
+            return
+        if code != "overloaded" and not was_free and self._links.has_alternative():
+            link.leave(f"{code}: {problem['message']}")
         said = problem.get("retry_after_ms")
-        if said is None and problem["code"] == "late" and self._tries == 1:
+        if said is None and code == "late" and self._tries == 1:
             return
         seconds = pause(self._tries, self._at_stake) if said is None else said / 1_000
         seconds = seconds if self._at_stake is None else min(seconds, self._at_stake / 8)
-        if self.verb == "acquire" and (said is None or problem["code"] in ("stopping", "draining")):
+        if self.verb == "acquire" and (said is None or code in ("stopping", "draining")):
             seconds = waiter_pause(seconds)
         if (
             self._ends is not None

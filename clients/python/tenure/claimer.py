@@ -234,7 +234,7 @@ class Claimer:
         ttl = request.ttl_ms / 1_000
         window = min(CONFIRM_SECONDS_MAX, max(CONFIRM_SECONDS_MIN, ttl))
         # Time for two attempts, and for a round trip across a continent.
-        timing: Fields = {"ttl": window, "patience": window / 3}
+        timing: Fields = {"ttl": window, "hedge_delay": window / 3}
         until = self.channel.after(max(window, ttl))
         until = until if ends is None else min(until, ends)
         try:

@@ -26,13 +26,13 @@ class CredentialSource:
         if isinstance(token, tls.FileToken):
             self.tokens = Refreshed("tenure-token", lambda _: token.read_again(), token)
 
-    async def read(self, patience: float) -> Credentials:
-        """The current content of the files. After `patience` seconds, the last good one."""
+    async def read(self, timeout: float) -> Credentials:
+        """The current content of the files. After `timeout` seconds, the last good one."""
         context, token = self._first.context, self._first.token
         if self._contexts is not None and self.tokens is not None:
-            patience /= 2
+            timeout /= 2
         if self._contexts is not None:
-            context = await self._contexts.get(patience)
+            context = await self._contexts.get(timeout)
         if self.tokens is not None:
-            token = await self.tokens.get(patience)
+            token = await self.tokens.get(timeout)
         return Credentials(context, token)

@@ -34,8 +34,8 @@ class Resolver:
         #: The address of each name's latest connection.
         self._used: dict[tuple[str, int], Any] = {}
 
-    async def resolve(self, host: str, port: int, patience: float) -> list[Any]:
-        """The results of `getaddrinfo`. `patience` is as in `Refreshed.get`."""
+    async def resolve(self, host: str, port: int, timeout: float) -> list[Any]:
+        """The results of `getaddrinfo`. `timeout` is as in `Refreshed.get`."""
 
         def look_up(_previous: object = None) -> list[Any]:
             return list(original("socket", "getaddrinfo")(host, port, type=socket.SOCK_STREAM))
@@ -44,7 +44,7 @@ class Resolver:
             ipaddress.ip_address(host)
         except ValueError:
             name = self._names.setdefault((host, port), Refreshed("tenure-resolver", look_up))
-            return _starting_after(self._used.get((host, port)), await name.get(patience))
+            return _starting_after(self._used.get((host, port)), await name.get(timeout))
         return look_up()  # This does not block for an IP address.
 
     def record_use(self, host: str, port: int, used: Any, found: list[Any]) -> int:

@@ -101,7 +101,9 @@ class Election:
     async def proclaim(self, value: str) -> None:
         """Publishes a new value without an election. Raises LeaseLost if the term is over."""
         if (guard := self._own.guard) is None:
-            raise RuntimeError(f"this candidate has never led {self.name!r}: campaign first")
+            raise RuntimeError(
+                f"this candidate has never led {self.name!r}: call this inside the work of `lead`"
+            )
         await guard.set_value(value)
 
     async def resign(self) -> None:

@@ -19,10 +19,10 @@ from .credentials import CredentialSource
 from .dial import Resolver
 from .endpoints import refresher
 from .fork import Process, process
+from .hedge import ResponseTimes
 from .link import CredentialRejected, Link, MemberNotReady
 from .mistakes import warn_once
 from .outcome import OtherCluster, Refused, TenureError, Unavailable
-from .patience import ResponseTimes
 from .race import race
 from .refresh import Refreshed
 from .version import ClusterVersion

@@ -26,14 +26,14 @@ class Refreshed(Generic[Value]):
         #: When that read began, on `native.monotonic()`.
         self._began = 0.0
 
-    async def get(self, patience: float) -> Value:
+    async def get(self, timeout: float) -> Value:
         """Reads the value again. Returns the previous one if the read fails or takes more than
-        `patience` seconds. Concurrent callers share a read, and count from its start."""
+        `timeout` seconds. Concurrent callers share a read, and count from its start."""
         reading, loop = self._reading, asyncio.get_running_loop()
         if reading is None or reading.done() or reading.get_loop() is not loop:
             reading = self._reading = self._start(loop)
             self._began = native.monotonic()
-        if (left := self._began + patience - native.monotonic()) > 0:
+        if (left := self._began + timeout - native.monotonic()) > 0:
             await timers.wait([reading], left)
         if self._last is None and (error := await asyncio.shield(reading)):
             raise error

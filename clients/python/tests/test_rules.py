@@ -290,4 +290,4 @@ class Connecting(unittest.TestCase):
             ("release", 60, 5),
         ):
             call = Call(links, Clock(), verb, {}, ends=None, ttl=ttl)
-            self.assertEqual(call._timeout(), most * SECOND, (verb, ttl))
+            self.assertEqual(call._next_hedge_delay(), most * SECOND, (verb, ttl))

@@ -14,7 +14,7 @@ import tempfile
 from . import shared
 
 #: The longest wait for the server's start, a response, or its exit, in seconds.
-PATIENCE_SECONDS = 30.0
+TIMEOUT_SECONDS = 30.0
 _READY = "listening on "
 
 
@@ -48,7 +48,7 @@ class ServerProcess:
             stack.enter_context(self._process)
             stack.callback(self._terminate)
             assert self._process.stdout is not None
-            is_ready = select.select([self._process.stdout], [], [], PATIENCE_SECONDS)[0]
+            is_ready = select.select([self._process.stdout], [], [], TIMEOUT_SECONDS)[0]
             line = self._process.stdout.readline().decode(errors="replace") if is_ready else ""
             if not line.startswith(_READY):
                 log.seek(0)
@@ -79,6 +79,6 @@ class ServerProcess:
     def _terminate(self) -> None:
         self._process.terminate()
         try:
-            self._process.wait(PATIENCE_SECONDS)
+            self._process.wait(TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             self._process.kill()

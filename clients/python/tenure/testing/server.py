@@ -16,7 +16,7 @@ from ..results import Fields
 from ..session import Session
 from . import shared
 from .firing import FiredRun, Firing
-from .process import PATIENCE_SECONDS, ServerProcess
+from .process import TIMEOUT_SECONDS, ServerProcess
 
 
 class Server:
@@ -80,7 +80,7 @@ class Server:
         self._request("POST", "/v1/revoke", lease | revoke)
 
     def fire(
-        self, name: str, *, namespace: str | None = None, timeout: Duration = PATIENCE_SECONDS
+        self, name: str, *, namespace: str | None = None, timeout: Duration = TIMEOUT_SECONDS
     ) -> FiredRun:
         """Runs a scheduled job now, and returns how its first attempt has ended. It waits for the
         program's call of `schedule`. Raises TimeoutError if all that takes more than `timeout`."""
@@ -92,7 +92,7 @@ class Server:
         return Firing(self._request, job, seconds("timeout", timeout)).run()
 
     async def fire_async(
-        self, name: str, *, namespace: str | None = None, timeout: Duration = PATIENCE_SECONDS
+        self, name: str, *, namespace: str | None = None, timeout: Duration = TIMEOUT_SECONDS
     ) -> FiredRun:
         """`fire` for async tests."""
         return await asyncio.to_thread(self.fire, name, namespace=namespace, timeout=timeout)
@@ -149,7 +149,7 @@ class Server:
     def _request(self, method: str, path: str, body: Fields | None = None) -> Fields:
         address, slash, prefix = self.endpoint.partition("/")
         path = slash + prefix + path
-        connection = http.client.HTTPConnection(address, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection(address, timeout=TIMEOUT_SECONDS)
         with contextlib.closing(connection):
             headers = {"content-type": "application/json"}
             connection.request(method, path, json.dumps(body) if body else None, headers)

@@ -202,6 +202,8 @@ public final class Tenure implements AutoCloseable {
    * Runs a job unless it has already succeeded for this key, and waits for the result. If another
    * process is running it, the call waits, and takes over after a failure.
    *
+   * <p>If the key is a time, use {@code schedule} instead.
+   *
    * <p>The work runs on a thread of the client, and so outside any transaction of the caller.
    *
    * @throws InterruptedException after an interrupt has cancelled the work, and the work has ended

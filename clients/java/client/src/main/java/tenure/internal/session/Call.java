@@ -29,8 +29,8 @@ public final class Call {
   public static final long WAIT_MS_MAX = 86_400_000;
 
   private static final long DEADLINE_MS_MAX = 60_000;
-  private static final long TIMEOUT_MS = 2_000;
-  private static final long SLOW_TIMEOUT_MS = 5_000;
+  private static final long HEDGE_DELAY_MS = 2_000;
+  private static final long SLOW_HEDGE_DELAY_MS = 5_000;
   private static final long PROBE_AFTER_MS = 500;
 
   /** The cluster keeps the place of an absent waiter for this long. */
@@ -54,7 +54,7 @@ public final class Call {
   private final long deadline;
   private final Loop.Timer deadlineTimer;
 
-  /** The timeout of the active attempt, or the pause before the next one. */
+  /** The hedge delay of the active attempt, or the pause before the next one. */
   private final Loop.Timer retryTimer;
 
   private Consumer<Response> onSuccess = response -> {};
@@ -62,10 +62,10 @@ public final class Call {
   private Runnable onChange = () -> {};
   private @Nullable Strays strays;
 
-  /** An attempt's timeout while the cluster is fast, and its limit while the cluster is slow. */
-  private long timeout = TIMEOUT_MS;
+  /** The hedge delay while the cluster is fast, and its limit while the cluster is slow. */
+  private long hedgeDelay = HEDGE_DELAY_MS;
 
-  private long slowTimeout = SLOW_TIMEOUT_MS;
+  private long slowHedgeDelay = SLOW_HEDGE_DELAY_MS;
   private long pauseMax = PAUSE_MS;
 
   /** When an acquire leaves the queue. */
@@ -107,17 +107,17 @@ public final class Call {
     isWaiting = verb.isStanding();
   }
 
-  /** Fits timeouts and pauses to a grant with this ttl. */
+  /** Fits the hedge delay and the pauses to a grant with this ttl. */
   public Call forTtl(long ttl) {
-    timeout = Math.min(TIMEOUT_MS, ttl / 6);
+    hedgeDelay = Math.min(HEDGE_DELAY_MS, ttl / 6);
     pauseMax = Math.min(verb == Verb.EXTEND ? Backoff.MAX_MS : PAUSE_MS, ttl / 8);
-    slowTimeout = verb == Verb.EXTEND ? ttl / 4 : SLOW_TIMEOUT_MS;
+    slowHedgeDelay = verb == Verb.EXTEND ? ttl / 4 : SLOW_HEDGE_DELAY_MS;
     return this;
   }
 
-  /** Fits timeouts and pauses to a confirmation that must arrive within this time. */
+  /** Fits the hedge delay and the pauses to a confirmation that must arrive within this time. */
   public Call forConfirmation(long window) {
-    timeout = window / 3;
+    hedgeDelay = window / 3;
     pauseMax = window / 8;
     return this;
   }
@@ -225,8 +225,8 @@ public final class Call {
     if (verb.isStanding()) {
       retryTimer.at(now + PROBE_AFTER_MS, () -> link.probe(Link.PROBE_MS));
     } else {
-      long slow = Math.min(slowTimeout, session.slowTimeout(timeout, timeouts));
-      retryTimer.at(now + Math.max(timeout, slow), () -> onOverdue(link));
+      long slow = Math.min(slowHedgeDelay, session.slowHedgeDelay(hedgeDelay, timeouts));
+      retryTimer.at(now + Math.max(hedgeDelay, slow), () -> onOverdue(link));
     }
   }
 
@@ -253,8 +253,8 @@ public final class Call {
   private void onOverdue(Link link) {
     if (link.isUsable() && !session.links.hasAlternative()) {
       // A second frame on a working connection would not help.
-      link.probe(timeout);
-      retryTimer.after(timeout, () -> onOverdue(link));
+      link.probe(hedgeDelay);
+      retryTimer.after(hedgeDelay, () -> onOverdue(link));
       return;
     }
     timeouts++;
@@ -356,9 +356,11 @@ public final class Call {
     }
     boolean isOverloaded = code.equals("overloaded");
     boolean isRejected = code.equals("unauthenticated");
-    // A healthy member is "unavailable" too if a wait times out between two holders.
+    // A healthy member gives this response if an acquire times out between two holders.
+    boolean wasFree = verb == Verb.ACQUIRE && code.equals("no_leader") && problem.has("revision");
     boolean hasTimedOut = verb == Verb.ACQUIRE && Clock.now() >= waitUntil;
-    if (failures == 1 && !isOverloaded && !isRejected && (hasTimedOut || code.equals("late"))) {
+    boolean skipsPause = wasFree || hasTimedOut || code.equals("late");
+    if (failures == 1 && !isOverloaded && !isRejected && skipsPause) {
       retryAfter(0);
       return;
     }
@@ -366,7 +368,7 @@ public final class Call {
     long pause = problem.number("retry_after_ms", Backoff.pause(failures, max));
     boolean isUrgent = concernsGrant() || code.equals("stopping") || code.equals("draining");
     retryAfter(Math.min(pause, isUrgent ? max : WAIT_MS_MAX));
-    if (isRejected || (!isOverloaded && session.links.hasAlternative())) {
+    if (isRejected || (!isOverloaded && !wasFree && session.links.hasAlternative())) {
       link.leave(Replies.describe(problem));
     }
   }

@@ -186,8 +186,8 @@ public final class Session {
     lastResponseTime = duration;
   }
 
-  /** An attempt's timeout grows with slow responses, and when every endpoint has timed out. */
-  long slowTimeout(long base, int timeouts) {
+  /** The hedge delay grows with slow responses, and when every endpoint has timed out. */
+  long slowHedgeDelay(long base, int timeouts) {
     int rounds = timeouts / settings.access().endpoints().size();
     return Math.max(2 * responseTime, base << Math.min(rounds, 16));
   }
