@@ -29,16 +29,16 @@ stage exclusive --full 'upgrade guard exclusive-suites java-full java-torture sy
 
 py='build python3-venv openssl procps'
 java='default-jdk-headless maven'
-clients="$py $java golang-github-lib-pq-dev npm"
+clients="$py $java npm"
 etcd="$py debian-archive-keyring postgresql"
-programs="$etcd libprotobuf-dev npm protobuf-compiler"
+programs="$etcd $java libprotobuf-dev npm protobuf-compiler"
 peers="$py $java etcd-server libzookeeper-java postgresql redis-server"
 packaging="$py $java binutils busybox ca-certificates curl dpkg-dev libc6-arm64-cross lintian micromamba npm qemu-user strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
 browser='build chromium fonts-dejavu-core npm openssl'
 faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:procps'
 
 part quick '' 'cargo test --tests --no-fail-fast -- --quiet --skip slow::'
-part lints 'golang-github-lib-pq-dev npm python3-venv shellcheck' lints
+part lints 'npm python3-venv shellcheck' lints
 part java-lints "$java" 'clients/java/run lint'
 part book 'build mdbook' docs/build
 part clippy '' clippy
@@ -64,7 +64,7 @@ part publish '' package_crates
 part slow-suites "$clients $packaging etcd-server haproxy nginx postgresql redis-server wine64" \
   'suites "slow and not exclusive" "etcd|guard|peers|source"'
 part consumers 'build npm' 'clients/node/run consumers'
-part kubelock 'build debian-archive-keyring' 'clients/go/kubelock/run lint; clients/go/kubelock/run'
+part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
 part interop "$programs $peers" 'suites "slow and not exclusive" "!(etcd|peers)"'
 part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions

@@ -15,7 +15,6 @@ has_package() {
   case $1 in
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
     python3-venv) python3 -c 'import venv, ensurepip' ;;
-    golang-github-lib-pq-dev) [ -d /usr/share/gocode/src/github.com/lib/pq ] ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' ;;
     libzookeeper-java) [ -e /usr/share/java/zookeeper.jar ] ;;
     fonts-dejavu-core) [ -d /usr/share/fonts/truetype/dejavu ] ;;
