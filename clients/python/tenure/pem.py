@@ -107,7 +107,8 @@ def _has_secret(text: str) -> bool:
 
 # Accepts any length. Without its zero bytes, the UTF-16 of PowerShell reads as ASCII.
 def _decode(letters: str) -> str:
-    data = base64.urlsafe_b64decode(letters + "A" * (-len(letters) % 4))
+    letters = letters.replace("-", "+").replace("_", "/")
+    data = base64.b64decode(letters + "A" * (-len(letters) % 4))
     return data.replace(b"\0", b"").decode("latin-1")
 
 
@@ -173,8 +174,8 @@ def readable(path: str) -> Iterator[str]:
             memory.write(text)
             memory.flush()
             yield f"/proc/self/fd/{memory.fileno()}"
-    elif Path(path).read_bytes() == text:
-        yield path  # Copy a key to disk only if it needs the repair.
+    elif Path(path).is_file() and Path(path).read_bytes() == text:
+        yield path  # Copy a key to disk only if it needs the repair, or came from a pipe.
     else:
         # On Windows, OpenSSL cannot read a temporary file that is still open.
         with tempfile.TemporaryDirectory(prefix="tenure-") as private:

@@ -10,7 +10,7 @@ from ssl import SSLContext
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from .. import guard, session, watch
-from ..arguments import Duration
+from ..arguments import Duration, check_parameters
 from ..fork import Process, process
 from ..holding import Holding
 from ..namespace import DynamicNamespace
@@ -95,7 +95,8 @@ def _wrapped(
                 runner.soon(discard)
             raise
 
-    functools.update_wrapper(call, method)
+    # Since Python 3.12, the attributes of `method` can mark it as async.
+    functools.update_wrapper(call, method, updated=())
     return call
 
 
@@ -185,6 +186,7 @@ class Session:
         """Calls `work(guard)` in this thread at each scheduled time, until the session closes. It
         cancels the work as `guard.run` does. `tenure.Session.schedule` has the details."""
         check_function("schedule", work)
+        check_parameters("schedule", work)
         schedule = Schedule(
             self._inner,
             lambda: self._inner._request(namespace, name, ttl, value),
