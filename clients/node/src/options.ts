@@ -122,7 +122,7 @@ export function checkRange(what: string, value: unknown, min: number, max: numbe
 export function checkCallback(work: unknown): void {
   if (typeof work !== "function") {
     throw usageError(
-      `expected a function, but got ${typeof work}: the arguments are (name, options, callback)`,
+      `expected a function, but got ${typeof work}: pass the callback last, after the options`,
     );
   }
 }

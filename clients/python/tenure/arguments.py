@@ -89,6 +89,18 @@ def check_work(call: str, work: object) -> None:
         if inspect.iscoroutine(work):
             work.close()
         raise TypeError(f"{call} needs an async function of the guard: pass it without calling it")
+    check_parameters(call, work)
+
+
+def check_parameters(call: str, work: object) -> None:
+    """Rejects a function that cannot take the guard. Its first run may be hours away."""
+    # Other signatures can list parameters that a decorator supplies.
+    if not (inspect.isfunction(work) or inspect.ismethod(work)) or hasattr(work, "__signature__"):
+        return
+    try:
+        inspect.signature(work, follow_wrapped=False).bind(None)
+    except TypeError as error:
+        raise TypeError(f"{call} calls its work with one argument, the guard: {error}") from None
 
 
 def pool_size(slots: int) -> int:

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import TypeVar
 
 from .. import election, guard, signals
-from ..arguments import Duration
+from ..arguments import Duration, check_parameters
 from ..leadership import Health, Leadership, log_cancelled
 from ..namespace import DynamicNamespace
 from ..observe import Leader
@@ -82,6 +82,7 @@ class Election:
         exception instead, pauses that long, and campaigns again."""
         reject_event_loop()
         check_function("lead", work)
+        check_parameters("lead", work)
         runner = self._runner()
         with (
             self._inner._leading(stop_margin, restart_after) as leadership,
