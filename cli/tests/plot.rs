@@ -45,6 +45,20 @@ fn figures_mark_faults_and_omit_missing_data() {
 }
 
 #[test]
+fn small_run_gets_the_articles_points_or_a_reason() {
+    let folder = Folder::new();
+    for (leases, has_points) in [(100, true), (99, false)] {
+        let lines = (0..leases).map(|lease| format!("1.000s claimed a{lease}/0 in 2ms\n"));
+        folder.write("log", lines.collect::<String>());
+        let output = folder.command("plot log --article --out claims.svg").output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(folder.read("claims.svg").contains("Juju 2.5.1"), has_points, "{leases} leases");
+        let is_explained = String::from_utf8_lossy(&output.stderr).contains("at least 100 leases");
+        assert_eq!(is_explained, !has_points, "{output:?}");
+    }
+}
+
+#[test]
 fn axes_have_units_that_suit_their_values() {
     let folder = Folder::new();
     let sample = |seconds: u32, millis: u32| {

@@ -16,6 +16,8 @@ from .reader import Reader
 WHEELS = ROOT / "target/manual/wheels"
 # A real build takes minutes. `test_cargo_run_selects_tenure` checks what cargo would start.
 CARGO = '#!/bin/sh -e\ntest "$1 $2" = "run --"\nshift 2\nexec target/debug/tenure "$@"\n'
+README = (ROOT / "README.md").read_text()
+SCALE_TEST = re.compile(r"(?m)^\S*tenure compare .*\n")
 
 
 def download_wheels() -> None:
@@ -52,7 +54,7 @@ def test_cargo_run_selects_tenure() -> None:
 @pytest.mark.namespaces
 @pytest.mark.prepare(call=download_wheels)
 def test_readme_and_greeting(reader: Reader) -> None:
-    output = reader.follow((ROOT / "README.md").read_text())
+    output = reader.follow(SCALE_TEST.sub("", README))
     assert "I am the only one\n" in output
     assert "I am the only one, with token 3\n" in output
 
@@ -63,6 +65,16 @@ def test_readme_and_greeting(reader: Reader) -> None:
     for line in suggested:
         reader.type(line)
     assert reader.run("curl -s localhost:7400/v1/x").endswith("}\n")
+
+
+@pytest.mark.exclusive
+def test_readme_scale_test(reader: Reader) -> None:
+    (command,) = SCALE_TEST.findall(README)
+    reader.run(f"ulimit -n 1024\nPATH=/nonexistent {command}")
+    assert "claims.svg" in (reader.folder / "comparison/index.html").read_text()
+    figure = (reader.folder / "comparison/claims.svg").read_text()
+    for series in ("Tenure", "Juju 2.5.0", "Juju 2.5.1"):
+        assert series in figure
 
 
 @pytest.mark.namespaces

@@ -29,7 +29,8 @@ pub(crate) struct Compare {
     /// Number of client processes.
     #[arg(long, value_name = "N", default_value = "30", value_parser = value_parser!(u8).range(1..=64))]
     processes: u8,
-    /// Comma-separated systems to measure [default: all]. PostgreSQL and etcd must be installed.
+    /// Comma-separated systems to measure [default: all]. raft-1 and raft-3 need no other program;
+    /// the others need PostgreSQL or etcd.
     #[arg(long, value_delimiter = ',')]
     systems: Vec<System>,
     /// The folder for the report. An earlier report in it is replaced.

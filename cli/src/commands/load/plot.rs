@@ -41,8 +41,8 @@ pub(crate) struct Plot {
     /// Mark a fault in the latency figure, as in "30s=leader killed"; can be repeated.
     #[arg(long, value_name = "TIME=TEXT", value_parser = mark)]
     mark: Vec<(Duration, String)>,
-    /// Add the claim times that the article "Lease Scale testing" quotes for Juju, from 1,000 leases
-    /// up to the size of the largest run.
+    /// Add the claim times that the article "Lease Scale testing" quotes for Juju: those for 1,000
+    /// leases, and all others up to the size of the largest run. That run needs at least 100 leases.
     #[arg(long)]
     article: bool,
     /// Draw nothing, and print the numbers of claimed, extended, lost and failed calls as JSON.
@@ -94,6 +94,11 @@ impl Plot {
                 ));
             }
         };
+        if self.article
+            && let Some(cause) = plot::why_no_article(&runs)
+        {
+            say(format!("--article has added nothing: {cause}"));
+        }
         let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
         let rows: Vec<_> = files.iter().map(|file| vec![file.clone()]).collect();
         print(self.json.format(), &["FILE"], &rows, &serde_json::json!({ "files": files }))?;

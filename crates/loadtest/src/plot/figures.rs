@@ -16,6 +16,10 @@ const ARTICLE: [(&str, &[(u32, u32)]); 2] = [
         &[(1_000, 3_547), (2_000, 1_574), (4_000, 5_082), (8_000, 5_122), (16_000, 5_169), (20_000, 6_231)],
     ),
 ];
+/// The number of leases in the article's first step.
+const ARTICLE_FIRST_STEP: u32 = ARTICLE[0].1[0].0;
+/// With fewer claims, a run would be unreadable on an axis that reaches the article's first step.
+const ARTICLE_CLAIMS_MIN: u32 = ARTICLE_FIRST_STEP / 10;
 
 /// The units of an axis in ascending order: the size of each, and the axis's label.
 type Units = [(f64, &'static str)];
@@ -34,7 +38,7 @@ const INTERVALS: (f64, f64) = (120.0, 30.0);
 /// Additions to the measured data.
 #[derive(Clone, Debug, Default)]
 pub struct Annotations {
-    /// Whether to show the article's claim times, up to the size of the largest run.
+    /// Whether to show the article's first step, and its others up to the size of the largest run.
     pub article: bool,
     /// The time and description of each fault that the user caused.
     pub marks: Vec<(Duration, String)>,
@@ -94,6 +98,21 @@ fn fit_unit(units: &Units, series: &mut [Series], coordinate: fn(&mut (f64, f64)
     Axis::Linear(label)
 }
 
+/// Explains why the figure of these runs cannot show the article's points, if it cannot.
+pub fn why_no_article(runs: &[Timeline]) -> Option<String> {
+    let most = most_claims(runs);
+    (most < ARTICLE_CLAIMS_MIN.into()).then(|| {
+        format!(
+            "the article's points begin at {ARTICLE_FIRST_STEP} leases, and the largest run has claimed \
+             only {most}; measure at least {ARTICLE_CLAIMS_MIN} leases"
+        )
+    })
+}
+
+fn most_claims(runs: &[Timeline]) -> f64 {
+    runs.iter().flat_map(|run| &run.claim_times).map(|group| group.claims as f64).fold(0.0, f64::max)
+}
+
 fn claims(runs: &[Timeline], with_article: bool) -> Chart {
     let line = |run: &Timeline| {
         Series::new(
@@ -103,8 +122,8 @@ fn claims(runs: &[Timeline], with_article: bool) -> Chart {
         )
     };
     let mut series: Vec<Series> = runs.iter().map(line).collect();
-    if with_article {
-        let most = series.iter().flat_map(|series| &series.points).map(|point| point.0).fold(0.0, f64::max);
+    if with_article && why_no_article(runs).is_none() {
+        let most = most_claims(runs).max(ARTICLE_FIRST_STEP.into());
         series.extend(ARTICLE.map(|(name, points)| {
             let points = points.iter().map(|&(leases, millis)| (f64::from(leases), f64::from(millis)));
             Series::new(name, Kind::Points, points.filter(|point| point.0 <= most))

@@ -12,7 +12,7 @@ mod restarts;
 
 use serde::{Deserialize, Serialize};
 
-pub use figures::{Annotations, figures, save};
+pub use figures::{Annotations, figures, save, why_no_article};
 
 use crate::timeline::{Sample, Timeline};
 
