@@ -52,8 +52,8 @@ pub(crate) struct ClusterArgs {
     #[arg(long, env = "TENURE_ENDPOINTS", default_value = access_file::endpoints(), value_parser = parse::endpoints())]
     endpoints: Endpoints,
     /// How long to retry if the cluster does not respond. This does not limit the wait for a held
-    /// lease: `run`, `acquire` and `wait` have --timeout for that. By default, `run` with
-    /// --cron or a --once option waits for the cluster as long as for its lease; --repeat never gives up.
+    /// lease: `run`, `acquire` and `wait` have --timeout for that. By default, a job of `run`
+    /// waits for the cluster as long as for its lease; --repeat never gives up.
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]

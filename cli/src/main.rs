@@ -74,7 +74,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::usage::ParseOutcome;
 
-/// A lease service: claim, extend and wait for named leases, with at most one holder at a time.
+/// A lease service for locks, leader election and scheduled jobs.
 ///
 /// Exit codes: 0 done, 1 refused, 2 usage error, 3 unavailable (nothing was done), 4 unknown (the
 /// request may have taken effect), 130 interrupted by Ctrl-C, 143 by SIGTERM.

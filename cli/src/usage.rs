@@ -39,6 +39,9 @@ pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
         };
         nearest_first(&mut error);
         match error.kind() {
+            ErrorKind::DisplayHelp if help::wants_run_summary(&args) => {
+                return ParseOutcome::Show(help::RUN_SUMMARY.to_owned());
+            }
             ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
                 return ParseOutcome::Show(error.to_string());
             }
@@ -170,9 +173,10 @@ fn synonym(command: &str) -> Option<String> {
         "renew" | "refresh" | "keepalive" | "keep-alive" => {
             "`tenure extend` renews a lease, and `tenure init --renew` renews a member's certificates"
         }
-        "lock" | "take" | "grab" => {
-            "`tenure claim` takes a free lease, and `tenure acquire` waits for a held one"
-        }
+        "lock" => "`tenure run` holds a lock while a command runs; `tenure claim` only takes a free lease",
+        "lead" | "elect" => "`tenure run --standby` runs a command as the leader",
+        "cron" => "`tenure run --cron` runs a scheduled job",
+        "take" | "grab" => "`tenure claim` takes a free lease, and `tenure acquire` waits for a held one",
         "unlock" | "free" | "drop" => "`tenure release` ends a grant",
         _ => return None,
     };

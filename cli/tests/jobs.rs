@@ -161,8 +161,25 @@ fn paused_job_says_so_and_cannot_be_run() {
     }
 }
 
+#[test]
+fn unknown_schedule_name_gets_the_known_ones() {
+    let node = Server::start();
+    for (name, cause) in [("@reboot", "crontab"), ("@nightly", "unknown name")] {
+        let error = node.fails(&["schedule", name, "--zone", "UTC"], 2);
+        assert!(error.contains(cause) && error.contains("@daily"), "{error}");
+    }
+}
+
 mod slow {
     use super::*;
+
+    #[test]
+    fn extra_run_without_a_scheduler_advises_a_plain_lock() {
+        let node = Server::start();
+        register(&node);
+        let error = node.fails(&["jobs", "job", "--run"], 1);
+        assert!(error.contains("without --cron") && !error.contains("--once-for"), "{error}");
+    }
 
     #[test]
     fn request_waits_for_a_scheduler_and_runs_once() {

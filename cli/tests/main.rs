@@ -17,6 +17,7 @@ mod escapes;
 mod etcd_port;
 mod extends;
 mod guard;
+mod help;
 mod jobs;
 mod juju;
 mod limits;

@@ -23,14 +23,15 @@ use records::Records;
 use view::View;
 
 /// Says which runs are reported, for a user who finds none.
-const ORIGIN: &str = "only runs with --cron, --once-each or --once-for are reported";
+const ORIGIN: &str = "to have a run reported, use --cron or --once-for";
 
 /// The most jobs that are forgotten concurrently.
 const FORGETS_MAX: usize = 256;
 
 /// Show what scheduled jobs ran. Check, run or pause one.
 ///
-/// Jobs are the runs with --cron, --once-each or --once-for, and their equivalents in the libraries.
+/// Jobs are the runs with --cron, --once-for or the older --once-each, and their equivalents in the
+/// libraries.
 ///
 /// Without a name, each job has a row for its last attempt. Columns: NAMESPACE (only with
 /// --all-namespaces); NAME; OCCURRENCE; STATE; HOLDER; STARTED; RAN FOR; LAST SUCCESS (its end).

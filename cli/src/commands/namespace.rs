@@ -43,7 +43,7 @@ enum Command {
         /// How long an expired lease stays reserved for its last holder, up to 1h.
         #[arg(long, value_name = "TIME", value_parser = parse::cooldown())]
         cooldown: Option<Duration>,
-        /// The longest cooldown that a release may start, as `run --once-per` does. From 0 to the
+        /// The longest cooldown that a release may start, as a finished job does. From 0 to the
         /// default, 8784h (366 days).
         #[arg(long, value_name = "TIME", value_parser = parse::release_cooldown_max())]
         release_cooldown_max: Option<Duration>,

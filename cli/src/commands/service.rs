@@ -47,14 +47,14 @@ pub(super) fn start_and_wait(patience: Duration) -> Result<Exit, Failure> {
     if !is_started() {
         start()?;
     }
-    let patience = patience.max(READY_WITHIN);
+    let timeout = patience.max(READY_WITHIN);
     let member = ExistingMember::in_folder(Path::new(SYSTEM_FOLDER));
     let member = member.ok_or_else(|| "its files are incomplete".to_owned());
-    member.and_then(|member| member.wait_until_ready(patience)).map_err(|cause| {
+    member.and_then(|member| member.wait_until_ready(timeout)).map_err(|cause| {
         Failure::unavailable(format!(
             "the member is installed and started, but not ready after {} ({cause}): see `tenure status` and \
              `journalctl -u tenure`",
-            GoDuration::from(patience)
+            GoDuration::from(timeout)
         ))
     })?;
     say("the member is ready");

@@ -46,6 +46,12 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
     call.namespace.clone_from(&args.cluster.namespace);
     call.name = name.to_owned();
     call.key = args.run.iter().flatten().next().cloned();
+    // The key of an extra run is no time of the schedule, so --once-for would refuse it.
+    let remedy = if call.key.is_some() {
+        "its line with --once-for KEY"
+    } else {
+        "`tenure run NAME -c LINE`, without --cron"
+    };
     let Reply::Requested(request) = records.change(Call::RunJob(call)).await? else {
         return Err(unexpected_reply());
     };
@@ -65,7 +71,7 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
         let message = format!(
             "no scheduler has started {} of {} within {within}. The request stays until {}. It waits for a run \
              that has begun, and only --repeat or a library's `schedule` takes it. If cron starts the job, run \
-             its line with --once-for KEY",
+             {remedy}",
             quoted(&request.key),
             subject(args, name),
             utc(request.expires_at_ms)

@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use input::duration::GoDuration;
 use tenure_client::{Acquire, Period, TimeUnit};
 
-use super::schedule;
+use super::kill_times;
 use crate::claim_args::check_names;
 use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted, quoted_list};
@@ -21,10 +21,21 @@ const NO_CRON: [&str; 4] = ["once_each", "once_per", "remember", "standby"];
 /// The flags with which a failed occurrence counts as done.
 const NO_RETRIES: [&str; 2] = ["at_most_once", "count_failures"];
 
+// The headings of `--help`, which shows them in the order of their first fields.
+const LOCK: &str = "Locks";
+const LEADER: &str = "Leaders";
+const JOB: &str = "Jobs";
+const PROCESSES: &str = "The command's processes";
+const OUTPUT: &str = "Output";
+const OLDER: &str = "Older job options";
+
 /// A job's default of `--wait-for-children`.
 const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Acquire a lease and run a command while holding it.
+///
+/// Without options, this is a lock. Add --standby for a leader, or --cron for a scheduled job.
+/// `tenure run -h` has an example of each.
 ///
 /// Waits in the queue if the lease is held. When the command exits, its remaining child processes
 /// are terminated and listed on stderr, and the lease is released. A job first waits for them.
@@ -55,126 +66,132 @@ pub(crate) struct Run {
     /// The lease's name. With 2 to 16 names, the command runs while all of them are held.
     #[arg(value_name = "NAME", required = true, value_parser = parse::name())]
     pub(super) names: Vec<String>,
+    /// The command and its arguments, after `--`.
+    #[arg(last = true, required_unless_present = "line", value_name = "COMMAND")]
+    pub(super) command: Vec<OsString>,
     /// Run this shell line, such as 'dump | gzip > db.gz', in place of a command after `--`. Its pipes
     /// and redirections then take effect only under the lease. A failure anywhere in a pipeline counts
     /// (pipefail). The shell is sh, or bash if sh lacks that option.
     #[arg(short = 'c', long = "command", value_name = "LINE", conflicts_with = "command", value_parser = parse::script())]
     pub(super) line: Option<String>,
-    /// The holder's name [default: that of a unit's credential, or a unique host:pid:random].
-    #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
-    pub(super) holder: Option<String>,
     /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is
     /// terminated within this time.
-    #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl(schedule::TTL_MIN))]
+    #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl(kill_times::TTL_MIN))]
     pub(super) ttl: Duration,
-    /// A value that readers of the lease can see, such as the holder's address.
-    #[arg(long, value_parser = parse::value())]
-    pub(super) value: Option<String>,
-    /// How long to wait in the queue before giving up; 0 tries once [default: no limit; for
-    /// --once-each, one unit; for --cron, the gap to the next scheduled time].
+    /// How long to wait in the queue before giving up; 0 tries once [default: no limit; for --cron,
+    /// the gap to the next scheduled time].
     #[arg(long, visible_alias = "wait", value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
     pub(super) timeout: Option<Duration>,
     /// The exit code (0 to 255) if the command is not run because the lease is taken [default: 1].
     #[arg(short = 'E', long, value_name = "N", allow_negative_numbers = true, value_parser = parse::exit_code())]
     pub(super) conflict_exit_code: Option<u8>,
+    /// The holder's name [default: that of a unit's credential, or a unique host:pid:random].
+    #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
+    pub(super) holder: Option<String>,
+    /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.
+    /// TENURE_SLOT is the slot's number.
+    #[arg(help_heading = LOCK, long, value_name = "N", allow_negative_numbers = true, value_parser = parse::slots())]
+    pub(super) slots: Option<u32>,
+    /// If an enclosing `tenure run` holds the lease, continue under its grant instead of failing.
+    #[arg(help_heading = LOCK, long)]
+    pub(super) reuse: bool,
+    /// Run the command as the leader of a service, and wait as its standby until then. The
+    /// dashboard does not show that wait as contention.
+    #[arg(help_heading = LEADER, long, conflicts_with_all = ["job", "slots"])]
+    pub(super) standby: bool,
+    /// A value that readers of the lease can see, such as the holder's address.
+    #[arg(help_heading = LEADER, long, value_parser = parse::value())]
+    pub(super) value: Option<String>,
     /// Run the command once for each time of this schedule, such as '0 3 * * *' or @daily. The run
     /// counts for the latest scheduled time. Skip it and exit with 0 if that has succeeded on any
     /// machine. The command gets TENURE_OCCURRENCE (the local time) and TENURE_SCHEDULED_AT (UTC).
     /// Six fields are accepted if the first, the seconds, is 0.
-    #[arg(long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
+    #[arg(help_heading = JOB, long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
     pub(super) cron: Option<String>,
     /// The time zone of --cron, such as Europe/London or UTC.
-    #[arg(long, aliases = ["tz", "timezone"], requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
+    #[arg(help_heading = JOB, long, aliases = ["tz", "timezone"], requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
     pub(super) zone: Option<String>,
     /// Stay, and run the command at each time of --cron, also after a failure. A signal ends this
     /// with exit code 0.
-    #[arg(long, requires = "cron", conflicts_with = "once_for", conflicts_with_all = NO_CRON)]
+    #[arg(help_heading = JOB, long, requires = "cron", conflicts_with = "once_for", conflicts_with_all = NO_CRON)]
     pub(super) repeat: bool,
     /// With --cron: how late an occurrence may begin. A single run that starts later exits with 0
     /// [default: 1h with --repeat; otherwise no limit].
-    #[arg(long, value_name = "TIME", requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::span())]
+    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::span())]
     pub(super) catch_up: Option<Duration>,
     /// With --cron: retry an occurrence until N attempts have failed or timed out, on all machines
     /// together. The run stays for its retries [default: each process tries once].
-    #[arg(long, value_name = "N", requires = "cron", conflicts_with_all = NO_CRON, conflicts_with_all = NO_RETRIES, allow_negative_numbers = true, value_parser = parse::attempts())]
+    #[arg(help_heading = JOB, long, value_name = "N", requires = "cron", conflicts_with_all = NO_CRON, conflicts_with_all = NO_RETRIES, allow_negative_numbers = true, value_parser = parse::attempts())]
     pub(super) attempts: Option<u32>,
     /// With --attempts: the pause after the first failure. It then doubles [default: 10s].
-    #[arg(long, value_name = "TIME", requires = "attempts", conflicts_with_all = NO_CRON, conflicts_with_all = NO_RETRIES, allow_hyphen_values = true, value_parser = parse::span())]
+    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "attempts", conflicts_with_all = NO_CRON, conflicts_with_all = NO_RETRIES, allow_hyphen_values = true, value_parser = parse::span())]
     pub(super) retry_after: Option<Duration>,
-    /// With --cron or a --once option: let the command continue for this time before INT, TERM, HUP
-    /// or QUIT is forwarded. A second signal ends that time. Under systemd, set KillMode=mixed.
-    #[arg(long, value_name = "TIME", requires = "job", conflicts_with = "standby", allow_hyphen_values = true, value_parser = parse::span())]
+    /// Let the command continue for this time before INT, TERM, HUP or QUIT is forwarded. A second
+    /// signal ends that time. Under systemd, set KillMode=mixed.
+    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "job", conflicts_with = "standby", allow_hyphen_values = true, value_parser = parse::span())]
     pub(super) finish_within: Option<Duration>,
-    /// Terminate the command after this time as after a failed health check, and exit with 124.
-    /// Another machine may then run the job.
-    #[arg(long, value_name = "TIME", value_parser = parse::max_age())]
-    pub(super) max_time: Option<Duration>,
-    /// Say nothing about a skipped job, or about a wait in the queue.
-    #[arg(short, long)]
-    pub(super) quiet: bool,
-    /// Wait as the standby of a service, not of a job or pool. The dashboard does not show that as contention.
-    #[arg(long, conflicts_with_all = ["job", "slots"])]
-    pub(super) standby: bool,
-    /// Run the command once for each day, week or month in local time, or for each interval from
-    /// midnight UTC, such as 15m or hour. Skip it and exit with 0 if it has succeeded on any machine
-    /// for the current one. TENURE_OCCURRENCE is its key, such as 2026-12-26.
-    #[arg(long, value_name = "UNIT", groups = ["job", "occurrence"], conflicts_with = "once_per", value_parser = parse::time_unit())]
-    pub(super) once_each: Option<TimeUnit>,
-    /// Like --once-each, for the occurrence with this key: a date, a version or an order's id. With
-    /// --cron, make one attempt for that past time of the schedule, such as 2026-12-26T03:00.
-    #[arg(long, value_name = "KEY", groups = ["job", "occurrence"], conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
+    /// Run the command once for this key, such as a version or an order's id. Skip it and exit with
+    /// 0 if it has succeeded on any machine. TENURE_OCCURRENCE is the key. With --cron, make one
+    /// attempt for that past time of the schedule, such as 2026-12-26T03:00.
+    #[arg(help_heading = JOB, long, value_name = "KEY", groups = ["job", "occurrence"], conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
     pub(super) once_for: Option<String>,
+    /// How long a key of --once-for counts as done [default: 30 days].
+    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "occurrence", allow_hyphen_values = true, value_parser = parse::remember())]
+    pub(super) remember: Option<Duration>,
     /// Count the occurrence as done before the command starts, so that it is not repeated after a
     /// failure or a crash.
-    #[arg(long, requires = "occurrence")]
+    #[arg(help_heading = JOB, long, requires = "occurrence")]
     pub(super) at_most_once: bool,
-    /// How long an occurrence counts as done [default: ten units and at least 1h; for --once-for,
-    /// 30 days].
-    #[arg(long, value_name = "TIME", requires = "occurrence", allow_hyphen_values = true, value_parser = parse::remember())]
-    pub(super) remember: Option<Duration>,
-    /// Keep a minimum spacing between runs: skip the command and exit with 0 for 90% of this
-    /// period, counted from the start of the last successful run. For a schedule, use --cron.
-    #[arg(long, value_name = "TIME", group = "job", allow_hyphen_values = true, value_parser = parse::period())]
-    pub(super) once_per: Option<Period>,
-    /// With --cron or a --once option: treat the job as done even if it fails or times out,
-    /// instead of letting the next machine try.
-    #[arg(long, requires = "job")]
+    /// Treat the job as done even if it fails or times out, instead of letting the next machine
+    /// try.
+    #[arg(help_heading = JOB, long, requires = "job")]
     pub(super) count_failures: bool,
-    /// After the command exits, keep the lease and wait this long for its descendants, except those
-    /// that have left its session. If one is then killed, the run is reported as terminated
-    /// [default: 30s with --cron or a --once option; otherwise 0].
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
-    wait_for_children: Option<Duration>,
-    /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.
-    /// TENURE_SLOT is the slot's number.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::slots())]
-    pub(super) slots: Option<u32>,
-    /// If an enclosing `tenure run` holds the lease, continue under its grant instead of failing.
-    #[arg(long)]
-    pub(super) reuse: bool,
+    /// Terminate the command after this time as after a failed health check, and exit with 124.
+    /// Another machine may then run the job.
+    #[arg(help_heading = PROCESSES, long, value_name = "TIME", value_parser = parse::max_age())]
+    pub(super) max_time: Option<Duration>,
     /// A shell command to run as a health check. If it fails or takes longer than --health-every,
     /// extends stop and the command is terminated.
-    #[arg(long, value_name = "SCRIPT", value_parser = parse::script())]
+    #[arg(help_heading = PROCESSES, long, value_name = "SCRIPT", value_parser = parse::script())]
     pub(super) health: Option<String>,
     /// The interval before each health check, at most --ttl [default: a third of --ttl].
-    #[arg(long, value_name = "TIME", requires = "health", allow_hyphen_values = true, value_parser = parse::timeout())]
+    #[arg(help_heading = PROCESSES, long, value_name = "TIME", requires = "health", allow_hyphen_values = true, value_parser = parse::timeout())]
     pub(super) health_every: Option<Duration>,
+    /// After the command exits, keep the lease and wait this long for its descendants, except those
+    /// that have left its session. If one is then killed, the run is reported as terminated
+    /// [default: 30s for a job; otherwise 0].
+    #[arg(help_heading = PROCESSES, long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
+    pub(super) wait_for_children: Option<Duration>,
     /// Run the command in its own PID namespace, so that the kernel kills its descendants even if
     /// all of tenure's processes are killed. The command can see and signal only processes that it
     /// started. Requires root or user namespaces; sudo does not work in a user namespace.
-    #[arg(long)]
+    #[arg(help_heading = PROCESSES, long)]
     pub(super) pid_namespace: bool,
+    /// Say nothing about a skipped job, or about a wait in the queue.
+    #[arg(help_heading = OUTPUT, short, long)]
+    pub(super) quiet: bool,
     /// Print a JSON report as the last line of stdout, after the command's output.
-    #[arg(long)]
+    #[arg(help_heading = OUTPUT, long)]
     pub(super) json: bool,
     /// Write the JSON report to this file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(help_heading = OUTPUT, long, value_name = "FILE")]
     pub(super) report: Option<PathBuf>,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Connection")]
     pub(super) cluster: NamespaceArgs,
-    /// The command and its arguments, after `--`.
-    #[arg(last = true, required_unless_present = "line", value_name = "COMMAND")]
-    pub(super) command: Vec<OsString>,
+    /// Use --cron instead, which does not guess the occurrence from the time of the start.
+    ///
+    /// Run the command once for each day, week or month in local time, or for each interval from
+    /// midnight UTC, such as 15m or hour. Skip it and exit with 0 if it has succeeded on any
+    /// machine for the current one. TENURE_OCCURRENCE is its key, such as 2026-12-26. By default,
+    /// --timeout is one unit, and --remember is ten units and at least 1h.
+    #[arg(help_heading = OLDER, long, value_name = "UNIT", groups = ["job", "occurrence"], conflicts_with = "once_per", value_parser = parse::time_unit())]
+    pub(super) once_each: Option<TimeUnit>,
+    /// Use --cron instead, where a late run does not skip the next one.
+    ///
+    /// Keep a minimum spacing between runs: skip the command and exit with 0 for 90% of this
+    /// period, counted from the start of the last successful run.
+    #[arg(help_heading = OLDER, long, value_name = "TIME", group = "job", allow_hyphen_values = true, value_parser = parse::period())]
+    pub(super) once_per: Option<Period>,
 }
 
 impl Run {

@@ -21,7 +21,7 @@ pub(super) struct Cron {
     /// How long the next round sleeps first.
     pub(super) pause: Duration,
     /// How long to wait for the cluster. `None` with `--repeat`.
-    pub(super) patience: Option<Duration>,
+    pub(super) outage_timeout: Option<Duration>,
 }
 
 impl Cron {
@@ -46,8 +46,8 @@ impl Cron {
         });
         request.attempts = args.attempts;
         request.retry_after_ms = args.retry_after.map(millis);
-        let patience = (!args.repeat).then(|| args.timeout.unwrap_or(gap));
-        Ok(Some(Cron { request, session: None, pause: Duration::ZERO, patience }))
+        let outage_timeout = (!args.repeat).then(|| args.timeout.unwrap_or(gap));
+        Ok(Some(Cron { request, session: None, pause: Duration::ZERO, outage_timeout }))
     }
 
     /// Waits until an occurrence is due. An outage has already used up `spent` of the timeout.
@@ -58,8 +58,9 @@ impl Cron {
         spent: Duration,
     ) -> Result<JobRequest, Failure> {
         tokio::time::sleep(std::mem::take(&mut self.pause)).await;
-        let within =
-            self.patience.map_or(Duration::MAX, |it| it.saturating_sub(spent).max(args.cluster.patience));
+        let within = self
+            .outage_timeout
+            .map_or(Duration::MAX, |it| it.saturating_sub(spent).max(args.cluster.patience));
         let asked = tokio::time::timeout(within, session.next_planned(&mut self.request)).await;
         let (due, plan) = asked.map_err(|_| {
             Failure::unavailable("the cluster did not respond in time; the job was not started")

@@ -37,8 +37,8 @@ use rustix::process::{WaitOptions, wait};
 use tenure_client::{Clock, HolderClock, Instant};
 
 use super::forward::Forwarder;
+use super::kill_times::Belief;
 use super::reaper::{ProgramExit, ReaperHandle};
-use super::schedule::Belief;
 use super::signals::{FORWARDED, TERMINATING};
 use super::tree::{ProcessId, Tree, has_descendant, has_descendant_in_session};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};

@@ -168,7 +168,7 @@ impl JobRequest {
                 if period.may_drop_run(&refusal) {
                     say("warning: this skip probably drops a scheduled run, because --once-per counts from \
                          the last success, which ended more than a tenth of the period ago. For a \
-                         schedule, use --cron or --once-each");
+                         schedule, use --cron");
                 }
             }
         }
@@ -194,6 +194,10 @@ impl JobRequest {
             let name = server::shell_quoted(&args.names[0]);
             return say(format!("to request another run, use: tenure jobs {name} --run{namespace}"));
         };
+        if report.outcome == Outcome::Conflict {
+            // The holder may be running this very occurrence.
+            return say(format!("if no other run completes this occurrence, use: {flags}"));
+        }
         say(format!("to repeat this occurrence, use: {flags}"));
         let may_count = args.at_most_once && matches!(exit, Some(Exit::Unknown | Exit::Signal(_)));
         let condition = match report.cooldown_ms {

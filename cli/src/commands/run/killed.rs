@@ -53,9 +53,13 @@ impl KillList {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.killed.is_empty()
+    }
+
     /// Prints the list on stderr, unless it is empty.
     pub(crate) fn print(&self) {
-        if !self.killed.is_empty() {
+        if !self.is_empty() {
             crate::output::say(self);
         }
     }

@@ -10,7 +10,7 @@
 //!      │                                                  revocation, signals, health, stop, systemd
 //!      │ socket: deadlines, start, signals, stop          wire
 //!      ▼
-//!   guardian ──── stops the tree before the deadline      guardian, schedule, forward
+//!   guardian ──── stops the tree before the deadline      guardian, kill_times, forward
 //!      ▼
 //!   reaper ────── kills the tree if the guardian dies     reaper
 //!      ▼
@@ -30,7 +30,7 @@
 //!
 //! Guarantees:
 //! * The tree is gone before `safe_until`. Without a successful extend, the tree gets SIGTERM when
-//!   a fifth of the hold time (see `schedule`) remains. It gets SIGKILL when a twentieth remains,
+//!   a fifth of the hold time (see `kill_times`) remains. It gets SIGKILL when a twentieth remains,
 //!   but at least 100 ms before `safe_until`. SIGKILL repeats until the tree is empty.
 //! * This also holds if either `tenure` or the guardian is killed or stopped: the other one acts.
 //! * If both are killed, the reaper kills the tree at once.
@@ -56,6 +56,7 @@ mod guardian_handle;
 mod health;
 mod held;
 mod job;
+mod kill_times;
 mod killed;
 mod manual;
 mod nesting;
@@ -69,7 +70,6 @@ mod reuse;
 mod revocation;
 mod round;
 mod runner;
-mod schedule;
 mod shell_line;
 mod signals;
 mod stop;

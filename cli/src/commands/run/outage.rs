@@ -20,19 +20,19 @@ pub(crate) async fn connect(args: &Run, timeout: Option<Duration>) -> Result<(Se
     if args.job_flag().is_none() {
         return Ok((args.cluster.connect_reporting_outages().await?, Duration::ZERO));
     }
-    let patience = if is_given("--patience") && !args.repeat { Some(args.cluster.patience) } else { timeout };
+    let timeout = if is_given("--patience") && !args.repeat { Some(args.cluster.patience) } else { timeout };
     let (began, mut spent) = (Instant::now(), Duration::ZERO);
     loop {
         let failure = match probe(args).await {
             Ok(session) => return Ok((session, spent)),
             Err(failure) => failure,
         };
-        let left = patience.map_or(Duration::MAX, |patience| patience.saturating_sub(began.elapsed()));
+        let left = timeout.map_or(Duration::MAX, |timeout| timeout.saturating_sub(began.elapsed()));
         if failure.exit != Exit::Unavailable || left.is_zero() {
             return Err(failure);
         }
         if spent.is_zero() {
-            let limit = patience.map(|patience| format!(" for up to {}", GoDuration::from(patience)));
+            let limit = timeout.map(|timeout| format!(" for up to {}", GoDuration::from(timeout)));
             say(format!(
                 "waiting for the cluster{}: {}",
                 limit.unwrap_or_default(),

@@ -37,7 +37,7 @@ async fn reach(
     };
     let (session, outage) = match cron.session.take() {
         Some(session) => (session, Duration::ZERO),
-        None => outage::connect(args, cron.patience).await?,
+        None => outage::connect(args, cron.outage_timeout).await?,
     };
     cron.session = Some(session.clone());
     *job = Some(cron.next(args, &session, outage).await?);

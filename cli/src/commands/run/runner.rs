@@ -178,6 +178,13 @@ impl Runner<'_> {
     fn conclude(&self, result: Result<Exit, Failure>, mut report: Report) -> Report {
         let args = self.args;
         report.killed.print();
+        // After any other end, an error or a warning names the cause.
+        let has_exited =
+            matches!(report.outcome, Outcome::Succeeded | Outcome::Failed) && !report.interrupted;
+        if has_exited && !report.killed.is_empty() && args.wait_for_children != Some(Duration::ZERO) {
+            say("no process may outlive the lease: use --wait-for-children TIME to let background work \
+                 finish, and run a daemon in the foreground");
+        }
         let exit = result.unwrap_or_else(|failure| {
             say(&failure);
             report.error.insert(failure).exit

@@ -19,8 +19,8 @@ use rustix::net::{
 use serde::{Deserialize, Serialize};
 use tenure_client::{Clock, Instant};
 
+use super::kill_times::Belief;
 use super::killed::KillList;
-use super::schedule::Belief;
 use super::tree::ProcessId;
 
 /// From `tenure` to its guardian.

@@ -63,6 +63,8 @@ fn other_descendants_are_killed_without_a_wait() {
     ] {
         let ended = start(&node, args, script).ends_as("succeeded", 0);
         assert_eq!(ended.report()["killed"][0]["signal"], "SIGTERM", "{args}");
+        let has_remedy = ended.stderr.contains("--wait-for-children");
+        assert_eq!(has_remedy, !args.contains("--wait-for-children 0"), "{args}: {}", ended.stderr);
     }
 }
 

@@ -18,7 +18,8 @@ fn success_skips_its_occurrence_and_no_other() {
     assert!(json(&node, "get job/for/v1", 0)["held"]["value"].is_null());
     let same = waiter(&node, V1, "echo ran");
     let next = waiter(&node, "--once-for v2 job", "echo $TENURE_LEASES $TENURE_OCCURRENCE");
-    start(&node, "--once-for v1 --timeout 0 -E 75 job", "true").ends_as("conflict", 75);
+    let refused = start(&node, "--once-for v1 --timeout 0 -E 75 job", "true").ends_as("conflict", 75);
+    assert!(refused.stderr.contains("if no other run completes"), "{}", refused.stderr);
     start(&node, "--once-for v3 --timeout 100ms job", "true").ends_as("conflict", 1);
     assert!(is_free(&node, "job/for/v3") && next.stdout().is_empty());
 

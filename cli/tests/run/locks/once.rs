@@ -61,7 +61,7 @@ fn job_longer_than_its_period_times_out_early_waiters_and_skips_later_ones() {
 fn skip_long_after_the_success_names_once_each() {
     let node = Server::start();
     start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
-    let warns = |args| start(&node, args, "true").ends_as("skipped", 0).stderr.contains("--once-each");
+    let warns = |args| start(&node, args, "true").ends_as("skipped", 0).stderr.contains("use --cron\n");
     assert!(!warns("--once-per 1h job"));
     until("a tenth of the shorter period has passed", || warns("--once-per 2s job"));
 }

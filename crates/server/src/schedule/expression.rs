@@ -31,6 +31,13 @@ pub(super) fn parse(cron: &str) -> Result<(Name, CronPattern), Problem> {
         })?;
     }
     let fields: Vec<_> = normal.split_whitespace().collect();
+    if fields.len() == 1 && normal.starts_with('@') && !NAMES.contains(&&*normal) {
+        let fault = match &*normal {
+            "@reboot" => "is no schedule: leave that line in each machine's crontab",
+            _ => "is an unknown name",
+        };
+        return Err(invalid(cron, format!("{fault}. The known names are {}", NAMES.join(", "))));
+    }
     if fields.len() != 5 && !NAMES.contains(&&*normal) {
         let fault = format!(
             "needs 5 fields, not {}: minute, hour, day of month, month and day of week, in quotes and \
