@@ -269,7 +269,7 @@ export interface components {
             namespace?: string;
             /**
              * Format: uint64
-             * @description For a background keep-alive: how many milliseconds the member may delay this extend, so that
+             * @description The keep-alive delay: how many milliseconds the member may hold back this extend, so that
              *     it shares a log entry with others. The member waits at most 250 ms, 2 % of `ttl_ms`, and a
              *     quarter of `deadline_ms`. An extend with a `value`, or without `ttl_ms`, never waits.
              *     Default 0.

@@ -237,7 +237,11 @@ impl Task {
             }
             Input::Opened { link } => {
                 tracing::debug!(link = link.0, "link open");
-                if self.transport(*link).and_then(Transport::socket).is_some_and(|it| it.offers.patience) {
+                if self
+                    .transport(*link)
+                    .and_then(Transport::socket)
+                    .is_some_and(|it| it.offers.keep_alive_delay)
+                {
                     self.machine.allow_patience(*link);
                 }
             }

@@ -74,7 +74,7 @@ pub struct Extend {
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
-    /// For a background keep-alive: how many milliseconds the member may delay this extend, so that
+    /// The keep-alive delay: how many milliseconds the member may hold back this extend, so that
     /// it shares a log entry with others. The member waits at most 250 ms, 2 % of `ttl_ms`, and a
     /// quarter of `deadline_ms`. An extend with a `value`, or without `ttl_ms`, never waits.
     /// Default 0.

@@ -17,20 +17,20 @@ pub struct LimitUsage {
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub member: Option<u64>,
-    /// How much is in use. With the reserve for small applications, it can exceed `limit`.
+    /// How much is in use. With the reserve for light users, it can exceed `limit`.
     pub used: u64,
     /// The limit.
     pub limit: u64,
-    /// The application that uses most of it.
+    /// The name prefix or credential name that uses most of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub largest: Option<ApplicationUsage>,
 }
 
-/// One application's part of a limit.
+/// The part of a limit that one name prefix or credential name uses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ApplicationUsage {
-    /// The prefix of its names. For tokens and for the limits of a member, its principal.
+    /// The name prefix. For tokens and for the limits of a member, the credential name.
     pub application: String,
     /// How much it uses. A large number of names is estimated from a sample.
     pub used: u64,

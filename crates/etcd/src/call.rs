@@ -160,25 +160,26 @@ impl<S: Service> Call<S> {
         .await
     }
 
-    /// Proposes `command` until the table decides on it. Only the first attempt has `patience`.
+    /// Proposes `command` until the table decides on it. Only the first attempt may be delayed.
     pub(crate) async fn propose(
         &self,
         command: Command,
         expected_grant: Option<GrantIdentity>,
-        mut patience: Option<Patience>,
+        mut delay: Option<Patience>,
     ) -> Result<Decision, Error> {
         let is_idempotent = matches!(command, Command::Claim(_) | Command::Extend { .. });
         let mut is_unknown = false;
         loop {
-            let (sent, patience) = (Instant::now(), patience.take());
+            let sent = Instant::now();
+            let delay = delay.take();
             let write = Write {
                 command: command.clone(),
                 expected_grant: expected_grant.clone(),
                 deadline: self.remaining(),
-                patience: patience.clone(),
+                patience: delay.clone(),
             };
             let answer = self.attempt(write).await;
-            let sent = sent + Duration::from_nanos(patience.map_or(0, |it| it.waited().as_nanos()));
+            let sent = sent + Duration::from_nanos(delay.map_or(0, |it| it.waited().as_nanos()));
             let (error, may_repeat) = match answer {
                 Ok(Answer::Decided { outcome: Outcome::Refused(Refusal::Retry | Refusal::Late), .. }) => {
                     (Error::Timeout, true)

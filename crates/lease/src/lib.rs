@@ -27,7 +27,7 @@
 //! | `table`, `claim_all` | apply a batch |
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
-//! | `application`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
+//! | `name_prefix`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
 //! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `attempt`, `jobs`, [`job_records`] | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
@@ -37,7 +37,6 @@
 //! | `check`, [`mutants`] | invariants, and planted bugs that test the simulations |
 
 mod access;
-mod application;
 mod attempt;
 pub mod batches;
 mod check;
@@ -60,6 +59,7 @@ pub mod keys;
 mod limits;
 mod lineage;
 pub mod mutants;
+mod name_prefix;
 mod names;
 mod namespace;
 mod non_ascii;

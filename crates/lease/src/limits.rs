@@ -186,7 +186,7 @@ pub const RANGE_WATCHES_MAX: usize = 10_000;
 /// revision still fits into the 53 bits of a JSON number.
 pub(crate) const REVISION_BITS_PER_EPOCH: u32 = 22;
 
-/// Room above a limit, for applications that use little.
+/// Room above a limit, for light users.
 pub(crate) struct Reserve {
     /// How far all of them together may exceed the limit.
     pub(crate) size: usize,

@@ -135,7 +135,7 @@ impl Table {
     /// that were revoked after the backup would become valid again. Only a first operator's token
     /// that is valid in the backup may be installed again. Invitations are always deleted.
     pub fn readdress(&mut self, audience: u128, how: Recovery) {
-        self.applications.take();
+        self.name_prefixes.take();
         self.settings.invitations.clear();
         let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
         match how {

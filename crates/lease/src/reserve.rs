@@ -1,13 +1,13 @@
-//! Admits [applications](crate::application) that use little to the *reserve* above a full limit.
+//! Admits [name prefixes](crate::name_prefix) that use little to the *reserve* above a full limit.
 //!
-//! Nothing is counted by application. These checks run only at a full limit, and each counts in an
-//! ordered index, up to one application's share.
+//! Nothing is counted by name prefix. These checks run only at a full limit, and each counts in an
+//! ordered index, up to one name prefix's share.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
-use crate::application::{Applications, stem};
 use crate::keys::{KeyChange, Keyspace};
+use crate::name_prefix::{NamePrefixes, stem};
 use crate::{
     JOBS_RESERVE, KEY_BYTES_RESERVE, KEYS_RESERVE, Key, LEASES_MAX_DEFAULT, LEASES_RESERVE, Namespace,
     RESERVE_SINCE, Table,
@@ -18,13 +18,13 @@ impl Table {
         self.settings.cluster_version >= RESERVE_SINCE
     }
 
-    pub(crate) fn applications(&self) -> &Applications {
-        self.applications.get_or_init(|| Applications::new(&self.settings))
+    pub(crate) fn name_prefixes(&self) -> &NamePrefixes {
+        self.name_prefixes.get_or_init(|| NamePrefixes::new(&self.settings))
     }
 
     /// The prefix of the names that share a reserve with `key`.
     pub fn application(&self, key: &Key) -> String {
-        self.applications().of(&key.namespace, key.name.as_str())
+        self.name_prefixes().of(&key.namespace, key.name.as_str())
     }
 
     /// The reserve above `leases_max`. A limit that an operator has set has none.
@@ -32,7 +32,7 @@ impl Table {
         if self.has_reserves() && leases_max == LEASES_MAX_DEFAULT { LEASES_RESERVE.size as u64 } else { 0 }
     }
 
-    /// Whether the application of `key` is below its share. Names in the history count too, because
+    /// Whether the name prefix of `key` is below its share. Names in the history count too, because
     /// the index can then count without visiting each record.
     pub(crate) fn has_few_leases(&self, key: &Key) -> bool {
         let prefix = self.application(key);
@@ -40,9 +40,9 @@ impl Table {
         space.is_none_or(|space| space.names.has_fewer(&prefix, LEASES_RESERVE.share, &self.slab))
     }
 
-    /// Whether the application of the job `name` is below its share.
+    /// Whether the name prefix of the job `name` is below its share.
     pub(crate) fn has_few_jobs(&self, namespace: &Namespace, name: &str) -> bool {
-        let prefix = self.applications().of(namespace, name);
+        let prefix = self.name_prefixes().of(namespace, name);
         self.jobs.names(namespace, &prefix).nth(JOBS_RESERVE.share - 1).is_none()
     }
 
@@ -53,7 +53,7 @@ impl Table {
     }
 }
 
-/// Whether each application that puts a key has at most its share afterwards.
+/// Whether each name prefix that puts a key has at most its share afterwards.
 fn stay_within_shares(space: &Keyspace, changes: &[KeyChange]) -> bool {
     let mut added: BTreeMap<&[u8], (usize, usize)> = BTreeMap::new();
     for change in changes {

@@ -32,11 +32,11 @@
 use std::hint::black_box;
 use std::sync::OnceLock;
 
-use crate::application::Applications;
 use crate::batches::{Batch, Command, Request};
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::keys::Keys;
+use crate::name_prefix::NamePrefixes;
 use crate::namespace::Namespaces;
 use crate::non_ascii::Journal;
 use crate::record::{Lease, Revocation, Slot, StartTime};
@@ -63,7 +63,7 @@ pub struct Table {
     /// Limits and credentials. Each entry of `spaces` has a copy of its own limits.
     pub(crate) settings: Settings,
     /// An index of the credentials, built on first use. Each change of them resets it.
-    pub(crate) applications: OnceLock<Applications>,
+    pub(crate) name_prefixes: OnceLock<NamePrefixes>,
     /// The records. All indexes refer to them by slot.
     pub(crate) slab: Slab,
     /// Each namespace's name index, counters and history.
@@ -408,7 +408,7 @@ impl Table {
             broken("a validated settings change failed")
         };
         self.settings = next;
-        self.applications.take();
+        self.name_prefixes.take();
         self.enable_keys();
         for namespace in changes.iter().filter_map(Change::namespace) {
             let settings = self.settings.of(namespace);

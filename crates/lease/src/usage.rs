@@ -1,8 +1,8 @@
-//! Reports how full the table's shared limits are, and which application fills them.
+//! Reports how full the table's shared limits are, and who fills them.
 
 use std::collections::BTreeMap;
 
-use crate::application::stem;
+use crate::name_prefix::stem;
 use crate::{
     CREDENTIALS_MAX, JOBS_MAX, JOBS_RESERVE, KEY_BYTES_RESERVE, KEYS_RESERVE, KEYSPACE_BYTES_MAX,
     KEYSPACE_KEYS_MAX, KEYSPACES_MAX, NAMESPACES_MAX, Namespace, Table,
@@ -57,9 +57,9 @@ pub struct Usage {
     pub namespace: Option<Namespace>,
     /// The amount in use.
     pub used: u64,
-    /// The amount that any application may fill.
+    /// The amount that any client may fill.
     pub max: u64,
-    /// The further amount for applications that use little.
+    /// The further amount for light users.
     pub reserve: u64,
 }
 
@@ -103,10 +103,10 @@ impl Table {
     /// are estimates. Credentials are grouped by their principals' names.
     pub fn largest_application(&self, usage: &Usage) -> Option<(String, u64)> {
         let namespace = usage.namespace.as_ref();
-        let by_root = |name: &str| Some((self.applications().of(namespace?, name), 1));
+        let by_root = |name: &str| Some((self.name_prefixes().of(namespace?, name), 1));
         let by_stem = |name: &str| Some((stem_text(name.as_bytes()), 1));
         let used = usage.used as usize;
-        let (application, amount) = match usage.limit {
+        let (user, amount) = match usage.limit {
             SharedLimit::Leases => largest(self.spaces.find(namespace?)?.names.slots(), used, |slot| {
                 by_root(self.slab.get(slot).filter(|lease| lease.counts())?.name())
             }),
@@ -127,7 +127,7 @@ impl Table {
                 largest(self.settings.credentials.values(), used, |it| by_stem(it.principal.as_str()))
             }
         }?;
-        Some((application, usage.used.min(amount as u64)))
+        Some((user, usage.used.min(amount as u64)))
     }
 }
 

@@ -92,7 +92,7 @@ impl Connector {
 
     /// Like [`Connector::options`], but a connection may take as long as a call. A benchmark opens
     /// hundreds at once, and the last handshake waits for all others.
-    pub(crate) fn patient_options(&self, number: usize, deadline: Duration) -> Options {
+    pub(crate) fn options_with_deadline(&self, number: usize, deadline: Duration) -> Options {
         let options = self.options(number, deadline);
         Options { connect_timeout: options.connect_timeout.max(deadline), ..options }
     }
@@ -102,7 +102,7 @@ impl Connector {
     /// # Errors
     /// No member can be reached.
     pub(crate) async fn session(&self, number: usize, deadline: Duration) -> Result<Session, RunError> {
-        Session::connect(self.patient_options(number, deadline)).await.map_err(broken)
+        Session::connect(self.options_with_deadline(number, deadline)).await.map_err(broken)
     }
 }
 

@@ -10,9 +10,9 @@ use crate::batching::batch::PendingCommand;
 use crate::batching::frame_answers::AnswerSlots;
 use crate::clock::Mono;
 use crate::events::{Wake, WatchError, WatchTarget};
+use crate::keep_alive_delay::DelayedGroup;
 use crate::membership::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::network::ResponseFuture;
-use crate::patience::PatientGroup;
 use crate::peer::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::{Place, RemoteAcquire};
 use crate::request::Read;
@@ -24,7 +24,7 @@ use crate::waiter_sync::leader::Registration;
 pub(crate) struct Inbox {
     pub(crate) proposals: Vec<PendingCommand>,
     /// Those of `proposals` that may wait for others.
-    pub(crate) patient: PatientGroup,
+    pub(crate) delayed: DelayedGroup,
     pub(crate) wake_thresholds: WakeThresholds,
     pub(crate) reads: Vec<(Read, Mono)>,
     pub(crate) waits: Vec<u64>,
@@ -47,14 +47,14 @@ pub(crate) struct Inbox {
 pub(crate) struct WakeThresholds {
     pub(crate) extend: usize,
     pub(crate) claim: usize,
-    /// When the driver's timer fires. Patient extends that can wait until then do not wake it.
+    /// When the driver's timer fires. Delayed extends that can wait until then do not wake it.
     pub(crate) timer: Option<Mono>,
 }
 
 impl Inbox {
-    /// Until when the proposals may stay here, if all of them are patient.
+    /// Until when the proposals may stay here, if all of them are delayed.
     pub(crate) fn held_back_until(&self) -> Option<Mono> {
-        self.patient.waits_until(self.proposals.len()).filter(|_| self.stage == Stage::Running)
+        self.delayed.waits_until(self.proposals.len()).filter(|_| self.stage == Stage::Running)
     }
 
     /// Whether any proposal from position `first` on must wake the driver.

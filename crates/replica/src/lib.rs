@@ -35,6 +35,7 @@ pub mod engine;
 mod events;
 mod handle;
 mod inbox;
+mod keep_alive_delay;
 mod key_calls;
 mod key_watches;
 pub mod log;
@@ -46,7 +47,6 @@ mod options;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;
-mod patience;
 mod peer;
 mod peer_requests;
 pub mod postgres;
@@ -71,6 +71,7 @@ mod world;
 pub use clock::{Clock, Mono};
 pub use events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget, Window};
 pub use handle::Handle;
+pub use keep_alive_delay::Patience;
 pub use key_watches::{KeyPage, KeyWatchError};
 pub use member::{Member, start};
 pub use membership::bootstrap::WriteMark;
@@ -80,7 +81,6 @@ pub use membership::members::{
 pub use membership::roster::Peer;
 pub use network::{Link, Network, NoNetwork, ReplyFuture, ResponseFuture, SendError};
 pub use options::{BootstrapMode, Options};
-pub use patience::Patience;
 pub use peer::frame::{PEER_FRAME_BYTES_MAX, WireError};
 pub use peer::join::{JoinAttempt, ask_to_join};
 pub use queue::{Absence, Arrival, Contention, PoolView, QueueView, TICKET_RETENTION, WaiterView};

@@ -3,7 +3,7 @@
 use lease::batches::Command;
 use lease::{CredentialId, Holder, Instance, Key, Table, Ttl};
 
-use crate::patience::Patience;
+use crate::keep_alive_delay::Patience;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
 
 /// A command to be proposed.

@@ -1,12 +1,13 @@
-//! Divides a member's limits among applications, so that a leak in one does not lock out the others.
+//! Divides a member's limits by *credential name*, so that a leak in one application does not lock
+//! out the others.
 //!
 //! ```text
-//! 0 ─────── any application ───────▶ limit ── reserve ──▶ capacity
+//! 0 ───────── any client ──────────▶ limit ── reserve ──▶ capacity
 //! ```
 //!
 //! A front end takes a [`Slot`] from the caller's [`Account`] for each connection, wait, acquire,
-//! watch and read. Beyond the limit, an application gets a slot only while it has fewer than four
-//! times the free ones. So the application that filled the limit gets no more, and a second leak
+//! watch and read. Beyond the limit, an account gets a slot only while it has fewer than four
+//! times the free ones. So the account that filled the limit gets no more, and a second leak
 //! leaves a fifth of the reserve. No slot is ever taken back.
 
 use std::cmp::Reverse;
@@ -16,9 +17,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use lease::{ACQUIRES_MAX, RANGE_WATCHES_MAX, READS_MAX, WAITS_MAX, WATCHES_MAX};
 
-/// The slots that an application may have for each free slot of the reserve.
+/// The slots that an account may have for each free slot of the reserve.
 const SLOTS_PER_FREE_SLOT: usize = 4;
-/// The applications that a [`Usage`] names.
+/// The credential names that a [`Usage`] names.
 const USERS_SHOWN: usize = 3;
 const RESOURCES: usize = Resource::IdleConnections as usize + 1;
 
@@ -56,8 +57,8 @@ struct Pool {
     used: AtomicUsize,
 }
 
-/// An application's namespace, if it has one, and its name.
-type Application = (Option<Arc<str>>, Arc<str>);
+/// A credential's namespace, if it has one, and its name.
+type CredentialName = (Option<Arc<str>>, Arc<str>);
 
 /// The shared resources of one member.
 #[derive(Debug)]
@@ -65,14 +66,14 @@ pub struct Shares {
     /// In the order of [`Resource`].
     pools: [Pool; RESOURCES],
     /// An account removes its entry, so none may be dropped under this lock.
-    accounts: Mutex<BTreeMap<Application, Weak<Account>>>,
+    accounts: Mutex<BTreeMap<CredentialName, Weak<Account>>>,
 }
 
-/// The slots of one application.
+/// The slots of one credential name.
 #[derive(Debug)]
 pub struct Account {
     shares: Arc<Shares>,
-    application: Application,
+    owner: CredentialName,
     used: [AtomicUsize; RESOURCES],
 }
 
@@ -83,9 +84,11 @@ pub struct Slot {
     resource: Resource,
 }
 
-/// Why an application gets no slot.
+/// Why an account gets no slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this member has reached its limit of {limit} {name}, and your application has {own}")]
+#[error(
+    "this member has reached its limit of {limit} {name}, and clients with your credential name have {own}"
+)]
 pub struct Exhausted {
     name: &'static str,
     limit: usize,
@@ -101,7 +104,7 @@ pub struct Usage {
     pub used: u64,
     /// The limit, without the reserve.
     pub limit: u64,
-    /// The applications with the most slots, as `NAMESPACE/NAME` or `NAME`, largest first.
+    /// The credential names with the most slots, as `NAMESPACE/NAME` or `NAME`, largest first.
     pub users: Vec<(String, u64)>,
 }
 
@@ -122,19 +125,19 @@ impl Shares {
         Arc::new(Shares { pools, accounts: Mutex::default() })
     }
 
-    fn accounts(&self) -> MutexGuard<'_, BTreeMap<Application, Weak<Account>>> {
+    fn accounts(&self) -> MutexGuard<'_, BTreeMap<CredentialName, Weak<Account>>> {
         self.accounts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The account of an application. It lasts as long as a reference to it, or one of its slots.
+    /// The account of a credential name. It lasts as long as a reference to it, or one of its slots.
     pub fn account(self: &Arc<Self>, namespace: Option<Arc<str>>, name: Arc<str>) -> Arc<Account> {
-        let application = (namespace, name);
+        let owner = (namespace, name);
         let mut accounts = self.accounts();
-        if let Some(account) = accounts.get(&application).and_then(Weak::upgrade) {
+        if let Some(account) = accounts.get(&owner).and_then(Weak::upgrade) {
             return account;
         }
-        let account = Arc::new(Account { shares: Arc::clone(self), application, used: Default::default() });
-        accounts.insert(account.application.clone(), Arc::downgrade(&account));
+        let account = Arc::new(Account { shares: Arc::clone(self), owner, used: Default::default() });
+        accounts.insert(account.owner.clone(), Arc::downgrade(&account));
         account
     }
 
@@ -156,7 +159,7 @@ impl Account {
     /// Takes a slot.
     ///
     /// # Errors
-    /// The limit is reached, and this application has too many slots to use the reserve.
+    /// The limit is reached, and this account has too many slots to use the reserve.
     pub fn take(self: &Arc<Self>, resource: Resource) -> Result<Slot, Exhausted> {
         let pool = &self.shares.pools[resource as usize];
         let own = self.used[resource as usize].load(Relaxed);
@@ -172,7 +175,7 @@ impl Account {
     }
 
     fn name(&self) -> String {
-        match &self.application {
+        match &self.owner {
             (Some(namespace), name) => format!("{namespace}/{name}"),
             (None, name) => name.to_string(),
         }
@@ -182,9 +185,9 @@ impl Account {
 impl Drop for Account {
     fn drop(&mut self) {
         let mut accounts = self.shares.accounts();
-        // The application may already have a new account.
-        if accounts.get(&self.application).is_some_and(|account| account.strong_count() == 0) {
-            accounts.remove(&self.application);
+        // The credential name may already have a new account.
+        if accounts.get(&self.owner).is_some_and(|account| account.strong_count() == 0) {
+            accounts.remove(&self.owner);
         }
     }
 }

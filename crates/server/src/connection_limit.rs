@@ -1,7 +1,7 @@
 //! The connection limit. Each connection holds a permit while its socket is open.
 //!
 //! The default limit follows the process's memory and its limit on open files. From its first
-//! authenticated request on, a connection also counts against its application ([`replica::shares`]).
+//! authenticated request on, a connection also counts against its credential name ([`replica::shares`]).
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -36,9 +36,9 @@ pub(crate) struct Permit {
     gate: Arc<ConcurrencyLimit>,
     /// Whether this is an overflow permit, issued beyond the limit.
     is_overflow: bool,
-    /// The slot of the first application that has authenticated on the connection.
+    /// The slot of the first credential that has authenticated on the connection.
     slot: OnceLock<Slot>,
-    /// Notified if the application gets no slot. The connection must close, or it would fill the reserve.
+    /// Notified if the credential name gets no slot. The connection must close, or it would fill the reserve.
     pub(crate) refused: Notify,
 }
 
@@ -98,10 +98,10 @@ impl Permit {
         self.is_overflow.then_some(self.gate.limit)
     }
 
-    /// Counts the connection against the caller's application, unless it is counted already.
+    /// Counts the connection against the caller's credential name, unless it is counted already.
     ///
     /// # Errors
-    /// The application may have no more connections.
+    /// The credential name may have no more connections.
     pub(crate) fn assign(&self, caller: &Caller) -> Result<(), Exhausted> {
         if self.slot.get().is_some() || self.is_overflow {
             return Ok(());

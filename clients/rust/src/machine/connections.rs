@@ -86,7 +86,7 @@ struct Connection {
     /// The frame id of the unanswered hello.
     hello: Option<u64>,
     /// Whether the member accepts `patience_ms` in an extend.
-    accepts_patience: bool,
+    accepts_delay: bool,
 }
 
 impl Connections {
@@ -115,14 +115,14 @@ impl Connections {
     }
 
     /// Whether the member of the current connection accepts `patience_ms` in an extend.
-    pub(super) fn accepts_patience(&self) -> bool {
-        self.current.as_ref().is_some_and(|link| link.accepts_patience)
+    pub(super) fn accepts_delay(&self) -> bool {
+        self.current.as_ref().is_some_and(|link| link.accepts_delay)
     }
 
     /// Whether a pending welcome may allow direct acquires. A member that does not accept
     /// `patience_ms` is too old for them.
     pub(super) fn awaits_version(&self) -> bool {
-        self.current.as_ref().is_some_and(|link| link.accepts_patience && link.hello.is_some())
+        self.current.as_ref().is_some_and(|link| link.accepts_delay && link.hello.is_some())
     }
 
     /// The index of the current endpoint, or of the next one to try.
@@ -157,7 +157,7 @@ impl Connections {
             pinged_at: None,
             probe: None,
             hello: None,
-            accepts_patience: false,
+            accepts_delay: false,
         });
         id
     }
@@ -255,7 +255,7 @@ impl Machine {
     /// it may then wait for others. Call this before [`Input::Opened`](super::Input::Opened).
     pub fn allow_patience(&mut self, link: LinkId) {
         if let Some(candidate) = self.connections.candidate(link) {
-            candidate.accepts_patience = true;
+            candidate.accepts_delay = true;
         }
     }
 

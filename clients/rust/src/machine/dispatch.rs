@@ -210,12 +210,12 @@ impl Machine {
             _ => op.ends,
         };
         let (mut call, deadline) = with_deadline(call, now, op.began, ends);
-        let mut patience = Duration::ZERO;
+        let mut keep_alive_delay = Duration::ZERO;
         if let Call::Extend(extend) = &mut call {
             // An older member would refuse the field, even if the caller has set it.
-            let wanted = extend.patience_ms.or_else(|| op.patience_ms(now));
-            extend.patience_ms = wanted.filter(|_| self.connections.accepts_patience());
-            patience = Duration::from_millis(extend.patience_ms.unwrap_or(0));
+            let wanted = extend.patience_ms.or_else(|| op.keep_alive_delay_ms(now));
+            extend.patience_ms = wanted.filter(|_| self.connections.accepts_delay());
+            keep_alive_delay = Duration::from_millis(extend.patience_ms.unwrap_or(0));
         }
         let mut is_direct = false;
         if let Call::Acquire(acquire) = &mut call {
@@ -229,7 +229,7 @@ impl Machine {
         if !call.has_effect() {
             op.attempts.clear();
         }
-        op.attempts.push(Attempt { frame, sent_at: now, not_after, patience, is_direct });
+        op.attempts.push(Attempt { frame, sent_at: now, not_after, keep_alive_delay, is_direct });
         let give_up_at =
             op.attempt_timeout(&self.response_times, self.config.endpoints.len()).map(|it| now.after(it));
         op.stage = Stage::InFlight { frame, link, give_up_at };

@@ -103,7 +103,7 @@ pub(super) struct Attempt {
     /// After this time, the attempt can no longer take effect.
     pub(super) not_after: Instant,
     /// How long the member may hold the attempt back.
-    pub(super) patience: Duration,
+    pub(super) keep_alive_delay: Duration,
     /// Whether it is a direct acquire, which is answered even after its cancel.
     pub(super) is_direct: bool,
 }
@@ -195,13 +195,13 @@ impl Op {
 
     /// How many milliseconds the next attempt may wait for other keep-alives. Only the first
     /// attempt of an automatic extend may, while the belief lasts for more than half of the ttl.
-    pub(super) fn patience_ms(&self, now: Instant) -> Option<u64> {
+    pub(super) fn keep_alive_delay_ms(&self, now: Instant) -> Option<u64> {
         let (Purpose::AutoExtend(_), Some(ttl), Some(ends)) = (&self.purpose, self.ttl, self.ends) else {
             return None;
         };
         let is_first = self.attempts.is_empty() && self.settled == 0 && self.last.is_none();
-        let patience_ms = patience_for(Ttl::from_millis(millis(ttl))).as_millis();
-        (is_first && now.until(ends) > ttl / 2).then_some(patience_ms)
+        let delay_ms = patience_for(Ttl::from_millis(millis(ttl))).as_millis();
+        (is_first && now.until(ends) > ttl / 2).then_some(delay_ms)
     }
 
     /// The deadline of the next attempt of a confirmation. It doubles after each round of failed

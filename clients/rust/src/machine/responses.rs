@@ -71,7 +71,8 @@ impl Machine {
             ReplyClass::Done(reply) => {
                 let attempt = op.attempts.remove(at);
                 if op.base_timeout().is_some() {
-                    self.response_times.record(attempt.sent_at.until(now).saturating_sub(attempt.patience));
+                    self.response_times
+                        .record(attempt.sent_at.until(now).saturating_sub(attempt.keep_alive_delay));
                 }
                 self.done(now, id, &attempt, reply, others_since);
             }

@@ -28,7 +28,7 @@ pub(crate) struct Offers {
     /// The frames of [`api::calls::binary`].
     pub(super) binary: bool,
     /// `patience_ms` in an extend.
-    pub(crate) patience: bool,
+    pub(crate) keep_alive_delay: bool,
 }
 
 pub(crate) struct Socket {

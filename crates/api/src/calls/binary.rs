@@ -29,7 +29,7 @@ const EXTEND: u8 = 2;
 const RELEASE: u8 = 3;
 const GRANTED: u8 = 4;
 const RELEASED: u8 = 5;
-const PATIENT_EXTEND: u8 = 6;
+const DELAYABLE_EXTEND: u8 = 6;
 
 // These lists are the wire format. A message that uses a newer field needs a new tag, or
 // must be sent as JSON.
@@ -70,7 +70,7 @@ pub fn decode_call(mut bytes: &[u8]) -> Result<ClientFrame, DecodeError> {
     let call = match read(input)? {
         CLAIM => Call::Claim(read(input)?),
         EXTEND => Call::Extend(read(input)?),
-        PATIENT_EXTEND => Call::Extend(read_patient_extend(input)?),
+        DELAYABLE_EXTEND => Call::Extend(read_delayable_extend(input)?),
         RELEASE => Call::Release(read(input)?),
         BULK => Call::Bulk(read_bulk(read_step, input)?),
         tag => return Err(DecodeError::UnknownTag(tag)),
@@ -112,12 +112,12 @@ fn write_tagged(tag: u8, record: &impl Field, output: &mut Vec<u8>) -> bool {
 
 fn write_extend(extend: &Extend, output: &mut Vec<u8>) -> bool {
     let Some(patience_ms) = extend.patience_ms else { return write_tagged(EXTEND, extend, output) };
-    write_tagged(PATIENT_EXTEND, extend, output);
+    write_tagged(DELAYABLE_EXTEND, extend, output);
     patience_ms.write(output);
     true
 }
 
-fn read_patient_extend(input: &mut &[u8]) -> Result<Extend, DecodeError> {
+fn read_delayable_extend(input: &mut &[u8]) -> Result<Extend, DecodeError> {
     let extend = read(input)?;
     Ok(Extend { patience_ms: Some(read(input)?), ..extend })
 }
@@ -154,7 +154,7 @@ fn read_step(tag: u8, input: &mut &[u8]) -> Result<Step, DecodeError> {
     match tag {
         CLAIM => read(input).map(Step::Claim),
         EXTEND => read(input).map(Step::Extend),
-        PATIENT_EXTEND => read_patient_extend(input).map(Step::Extend),
+        DELAYABLE_EXTEND => read_delayable_extend(input).map(Step::Extend),
         RELEASE => read(input).map(Step::Release),
         _ => Err(DecodeError::UnknownTag(tag)),
     }

@@ -97,9 +97,9 @@ pub(super) async fn command<S: Service>(
         let found =
             call.read(|remaining| call.handle().find_etcd_lease(call.namespace(), id, lost, remaining));
         let Some(grant) = found.await?.filter(|grant| Some(grant.token) != lost) else { return Ok(None) };
-        let patience = if may_wait && lost.is_none() { patience(call, &grant) } else { None };
+        let delay = if may_wait && lost.is_none() { keep_alive_delay(call, &grant) } else { None };
         let identity = GrantIdentity { key: key(call, id), instance: Some(grant.instance), holder: None };
-        let decision = call.propose(command(grant.token), Some(identity), patience).await?;
+        let decision = call.propose(command(grant.token), Some(identity), delay).await?;
         match decision.outcome {
             Outcome::Refused(
                 Refusal::Lost { .. } | Refusal::StaleToken { .. } | Refusal::NeverGiven { .. },
@@ -112,7 +112,7 @@ pub(super) async fn command<S: Service>(
 }
 
 /// A keep-alive waits for others only while at least half of the ttl is left.
-fn patience<S: Service>(call: &Call<S>, grant: &GrantView) -> Option<Patience> {
+fn keep_alive_delay<S: Service>(call: &Call<S>, grant: &GrantView) -> Option<Patience> {
     let left = call.handle().peek(|_, at| at.now.until(grant.deadline));
     (left.as_nanos() >= grant.ttl.as_nanos() / 2).then(|| Patience::new(lease::patience_for(grant.ttl)))
 }

@@ -1,6 +1,6 @@
 //! A stream of keep-alives. Its extends run concurrently, and its responses keep their order.
 //!
-//! Keep-alives are patient, so that they share log entries (docs/internals/adr/0026). The first of a stream is
+//! Keep-alives are delayed, so that they share log entries (docs/internals/adr/0026). The first of a stream is
 //! not: many clients open a stream for each keep-alive, and their program waits for the response.
 
 use bytes::Bytes;

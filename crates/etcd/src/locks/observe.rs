@@ -79,7 +79,7 @@ impl<S: Service> Observer<S> {
     /// The current leader or, if there is none, the next contender.
     async fn next_leader(&mut self) -> Result<(i64, Arc<Entry>), Error> {
         loop {
-            let contenders = Contenders::read_patiently(&self.call, &self.queue).await?;
+            let contenders = Contenders::read_with_retries(&self.call, &self.queue).await?;
             if let Some(first) = contenders.first() {
                 return Ok((contenders.revision, Arc::clone(first)));
             }

@@ -54,7 +54,7 @@ impl Contenders {
     }
 
     /// Like [`Contenders::read`], for a call without a deadline. It outlasts elections and overload.
-    pub(super) async fn read_patiently<S: Service>(
+    pub(super) async fn read_with_retries<S: Service>(
         call: &Call<S>,
         queue: &KeyRange,
     ) -> Result<Contenders, Error> {
@@ -112,7 +112,7 @@ pub(super) async fn acquire<S: Service>(
             result = wait(&call, &place, contenders) => result,
             error = call.interrupted(call.tolerated_contact()) => Err(error),
         };
-        let mut leaving = Box::pin(leave_patiently(&call, &place));
+        let mut leaving = Box::pin(leave_with_retries(&call, &place));
         // A stopping member waits for pending responses, but not for this task.
         let has_left = result == Err(Error::Stopped) && timeout(STOP_DELAY_MAX, &mut leaving).await.is_ok();
         let is_first = result.is_ok();
@@ -157,7 +157,7 @@ async fn wait<S: Service>(call: &Call<S>, place: &Place, mut contenders: Contend
             deleted = deletion(call, &previous.key, revision) => deleted?,
             deleted = deletion(call, &place.key, revision) => deleted?,
         }
-        contenders = Contenders::read_patiently(call, &place.queue).await?;
+        contenders = Contenders::read_with_retries(call, &place.queue).await?;
     }
 }
 
@@ -169,7 +169,7 @@ async fn deletion<S: Service>(call: &Call<S>, key: &Bytes, revision: i64) -> Res
 }
 
 /// Repeats [`leave`] through elections and overload. If that fails too, the key ends with its lease.
-async fn leave_patiently<S: Service>(call: &Call<S>, place: &Place) {
+async fn leave_with_retries<S: Service>(call: &Call<S>, place: &Place) {
     let deadline = Instant::now() + LEAVE_TIMEOUT;
     while let Err(Error::NoLeader | Error::TooManyRequests | Error::Timeout) =
         execute(&call.next_step(), leave(place), None).await

@@ -76,6 +76,6 @@ fn name_without_a_credential_belongs_to_its_stem() {
     for (name, application) in
         [("app2/for/7", "app2/"), ("/pg/leader", "/pg/"), ("é7", "é"), ("leader", "leader/"), ("7a", "")]
     {
-        assert_eq!(table.applications().of(&namespace(), name), application);
+        assert_eq!(table.name_prefixes().of(&namespace(), name), application);
     }
 }

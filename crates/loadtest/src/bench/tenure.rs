@@ -84,7 +84,9 @@ impl Service for Tenure {
         let session = match shared {
             Some(other) => Rc::clone(&other.session),
             None => Rc::new(
-                Session::connect(self.connector.patient_options(number, TIMEOUT)).await.map_err(broken)?,
+                Session::connect(self.connector.options_with_deadline(number, TIMEOUT))
+                    .await
+                    .map_err(broken)?,
             ),
         };
         let holder = format!("holder-{number}");

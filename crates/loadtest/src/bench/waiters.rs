@@ -94,8 +94,10 @@ impl WaiterPool {
     }
 
     async fn connect_one(&self, number: usize, lease: String) -> Result<Waiter, RunError> {
-        let options =
-            Options { home_after: HOME_AFTER, ..self.connector.patient_options(number, self.time_limit) };
+        let options = Options {
+            home_after: HOME_AFTER,
+            ..self.connector.options_with_deadline(number, self.time_limit)
+        };
         let session = Session::connect(options).await.map_err(broken)?;
         let acquire = Acquire::new(lease.clone(), format!("waiter-{number}"));
         let (waiting, granted) = (session.clone(), Arc::clone(&self.granted));

@@ -268,7 +268,7 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// Takes the proposals from the inbox, unless all are patient and no entry is due anyway.
+    /// Takes the proposals from the inbox, unless all are delayed and no entry is due anyway.
     fn take_proposals(&mut self, now: Mono, has_forwarded: bool) {
         let mut inbox = self.shared.inbox();
         if inbox.held_back_until().is_some_and(|until| now < until) && !has_forwarded {
@@ -279,7 +279,7 @@ impl<E: Engine> Driver<E> {
             }
             inbox = self.shared.inbox();
         }
-        inbox.patient.release(now);
+        inbox.delayed.release(now);
         if self.unchecked.is_empty() {
             // Both buffers are reused, and no command is copied.
             self.unchecked.shrink_to(BATCH_COMMANDS_MAX);

@@ -45,8 +45,8 @@ impl<E: Engine> Driver<E> {
         ];
         let others = [turn_at, absent_at, tick_at, self.stop_by].into_iter().chain(timers);
         let forward_at = self.forward_at(now);
-        let patient_at = self.shared.inbox().held_back_until();
-        let all = [scan_at, append_at, barrier_at, forward_at, patient_at].into_iter().chain(others);
+        let delayed_at = self.shared.inbox().held_back_until();
+        let all = [scan_at, append_at, barrier_at, forward_at, delayed_at].into_iter().chain(others);
         all.flatten().fold(idle, Mono::min)
     }
 

@@ -6,7 +6,7 @@
 //! | committed with a warning | wait until a later entry confirms it |
 //! | rejected | read the log: continue if it has only this leader's entries, or else stop leading |
 //! | an error | send the same entry again |
-//! | none yet | read the log, and wait as long as `patience` allows |
+//! | none yet | read the log, and wait as long as `commit_wait` allows |
 //!
 //! No error is taken to mean "not appended", because an earlier attempt may still commit. Only the
 //! log shows whether an entry was appended.
@@ -20,11 +20,11 @@ use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use openraft_rt::{AsyncRuntime, Select4};
 
+use super::commit_wait::{CommitWait, Verdict};
 use super::context::{Context, within};
 use super::database::{AppendOutcome, DatabaseError, DatabaseErrorKind, DatabaseIdentity, Entry, EntryId};
 use super::error::StoreError;
 use super::machine::Machine;
-use super::patience::{Patience, Verdict};
 use super::pipeline::{HEARTBEAT_INTERVAL, Pipeline, Slot};
 use super::unsettled::UnsettledBatches;
 use crate::World;
@@ -64,7 +64,7 @@ struct Leader<'a, W> {
     /// happens once no append is in flight.
     failure: Option<Failure>,
     /// `Some` while an entry is unconfirmed. It starts again at each confirmation.
-    patience: Option<Patience>,
+    commit_wait: Option<CommitWait>,
     /// Whether a statement has failed since the last confirmation.
     has_failed: bool,
     /// At most one read that checks the term during a slow commit.
@@ -86,7 +86,7 @@ pub(super) async fn lead<W: World>(
         pipeline,
         in_flight: FuturesOrdered::new(),
         failure: None,
-        patience: None,
+        commit_wait: None,
         has_failed: false,
         check: FuturesOrdered::new(),
     };
@@ -113,15 +113,15 @@ impl<W: World> Leader<'_, W> {
         }
         let now = self.context.now();
         let next_entry_at = if self.failure.is_none() { self.send(now) } else { None };
-        let wait_max = self.check_patience(now)?;
+        let wait_max = self.check_commit_wait(now)?;
         if self.in_flight.is_empty()
             && let Some(failure) = self.failure.take()
         {
-            let left = self.patience.as_ref().map(|patience| patience.left(&self.context.shared.timing));
+            let left = self.commit_wait.as_ref().map(|wait| wait.left(&self.context.shared.timing));
             let recovery = W::Runtime::timeout(left.unwrap_or_default(), self.recover(failure));
             let progress = recovery.await.unwrap_or(Break(TIMED_OUT));
-            if let Some(patience) = &mut self.patience {
-                patience.count(now, self.context.now());
+            if let Some(commit_wait) = &mut self.commit_wait {
+                commit_wait.count(now, self.context.now());
             }
             return progress;
         }
@@ -135,12 +135,12 @@ impl<W: World> Leader<'_, W> {
     }
 
     /// Resigns or starts a check, if that is due. Returns the longest time until the next call.
-    fn check_patience(&mut self, now: Mono) -> ControlFlow<&'static str, Duration> {
+    fn check_commit_wait(&mut self, now: Mono) -> ControlFlow<&'static str, Duration> {
         if self.pipeline.unconfirmed_since().is_none() {
             return Continue(duration(HEARTBEAT_INTERVAL));
         }
-        let patience = self.patience.get_or_insert_with(|| Patience::new(now));
-        match patience.verdict(now, &self.context.shared.timing) {
+        let commit_wait = self.commit_wait.get_or_insert_with(|| CommitWait::new(now));
+        match commit_wait.verdict(now, &self.context.shared.timing) {
             Verdict::Resign(reason) => return Break(reason),
             // Appends that fail are not slow, and another server's appends may succeed.
             Verdict::Check if self.check.is_empty() && !self.has_failed => {
@@ -166,7 +166,7 @@ impl<W: World> Leader<'_, W> {
                 tracing::warn!(sessions, "ended database sessions that blocked the log");
             }
             Ok((log, _)) if self.pipeline.owns(&log) => {
-                self.patience.iter_mut().for_each(Patience::on_checked);
+                self.commit_wait.iter_mut().for_each(CommitWait::on_checked);
                 self.context.control().checked_at = Some(self.context.now());
             }
             Ok(_) => return Break(OVERRULED),
@@ -212,8 +212,8 @@ impl<W: World> Leader<'_, W> {
 
     /// Applies and acknowledges the entries up to `id`.
     fn confirm(&mut self, id: EntryId) -> Progress {
-        if let Some(patience) = self.patience.take() {
-            self.context.shared.timing.record_write(patience.waited(self.context.now()));
+        if let Some(commit_wait) = self.commit_wait.take() {
+            self.context.shared.timing.record_write(commit_wait.waited(self.context.now()));
         }
         self.has_failed = false;
         self.pipeline.pace(self.context.now(), self.context.shared.timing.has_slow_writes());
@@ -236,7 +236,7 @@ impl<W: World> Leader<'_, W> {
     async fn recover(&mut self, failure: Failure) -> Progress {
         let is_full = matches!(&failure, Failure::Error(error) if error.kind == DatabaseErrorKind::DiskFull);
         // A full disk is the same for all servers, so it is no reason to resign.
-        self.patience.take_if(|_| is_full);
+        self.commit_wait.take_if(|_| is_full);
         // A disk-full error can hide a rejection: another leader's smaller entry may have found
         // room.
         let must_read = is_full || matches!(failure, Failure::Rejection);

@@ -18,7 +18,7 @@
 //! | `election` | decides when to begin a term, and which |
 //! | `candidate` | waits for the commit of a term's first entry |
 //! | `pipeline`, `unsettled` | decide what to append, and what may be acknowledged |
-//! | `patience` | decides how long a leader waits for a commit |
+//! | `commit_wait` | decides how long a leader waits for a commit |
 //! | `isolation` | decides when a leader that nothing reaches hands over |
 //! | `machine` | applies entries and snapshots |
 //! | `snapshots`, `restore` | snapshots, clean-up, and a new cluster from a backup |
@@ -27,6 +27,7 @@
 
 mod body;
 mod candidate;
+mod commit_wait;
 mod context;
 mod database;
 mod election;
@@ -37,7 +38,6 @@ mod isolation;
 mod leader;
 mod machine;
 mod members;
-mod patience;
 mod peers;
 mod pipeline;
 mod probe;

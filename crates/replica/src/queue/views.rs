@@ -9,7 +9,7 @@ use crate::shares::with_reserve;
 
 /// The most queues that one read examines. That takes about a millisecond.
 const QUEUE_VISITS_MAX: usize = 16_384;
-/// An application with this many waiters gets no more from the reserve.
+/// A name prefix with this many waiters gets no more from the reserve.
 const RESERVE_WAITERS_MAX: usize = 256;
 
 /// A waiter in the leader's queue.
@@ -81,7 +81,7 @@ impl Queue {
     /// Whether an acquire of `key` fits into `limit` or its reserve.
     ///
     /// One application can fill the leader's queue through several members, within the limit of each.
-    /// The leader does not know their callers, so it identifies an application by the name.
+    /// The leader does not know their callers, so it counts waiters by name prefix.
     pub(crate) fn has_room(&self, table: &Table, key: &Key, limit: usize) -> bool {
         if self.len() < limit {
             return true;

@@ -43,8 +43,8 @@ impl Shared {
             if inbox.proposals.len() + backlog < capacity {
                 // Commands that are held back must not fill the inbox.
                 let has_room = inbox.proposals.len() < self.capacity / 4;
-                if let Some(patience) = proposal.patience.take().filter(|_| has_room) {
-                    inbox.patient.push(patience, now);
+                if let Some(delay) = proposal.patience.take().filter(|_| has_room) {
+                    inbox.delayed.push(delay, now);
                 }
                 inbox.proposals.push(PendingCommand::new(proposal, now));
             } else {

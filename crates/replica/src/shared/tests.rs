@@ -38,7 +38,7 @@ fn wait_over_the_limit_is_rejected() {
 }
 
 #[test]
-fn patient_extends_do_not_fill_a_small_inbox() {
+fn delayed_extends_do_not_fill_a_small_inbox() {
     let shared = Shared::new(Arc::new(StoppedClock), Table::new(0), Window::default()).with_capacity(8);
     let is_held_back = || {
         let ttl = lease::TTL_DEFAULT;

@@ -117,7 +117,7 @@ keys! {
     "log.format" = Fixed(r#""text""#): "The log format: text, or json (one object per line). Default text.";
     "limits.connections" = Varies(r#"100000"#): "The maximum number of client connections, 1 to 1000000. The member accepts no more than its hard \
          limit on open files minus 256. Default: that many, but at most one for each 24KiB of memory (the \
-         machine's, or the limit of the member's cgroup). Only the default has a reserve for applications that use little.";
+         machine's, or the limit of the member's cgroup). Only the default has a reserve for light users.";
     "limits.commands" = Fixed(r#"65536"#): "The capacity of each of this member's request queues (extends, releases, acquires, claims), 1 to \
          65536. Further requests are rejected at once as overloaded. Claims are also limited to what the \
          member can process in half a second, but a bulk frame of 10000 is always admitted if it fits this \

@@ -103,7 +103,7 @@ impl AccessControl {
     /// Creates the caller for an authenticated principal, with its in-flight quota and its account.
     pub(crate) fn admit(&self, principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
         let inflight_quota = self.inflight_quotas.of(&principal);
-        let account = self.shares.account(principal.namespace.clone(), principal.application());
+        let account = self.shares.account(principal.namespace.clone(), principal.credential_name());
         let mut caller = Caller::new(principal, peer).with_inflight_quota(inflight_quota);
         caller.account = Some(account);
         let token_use =

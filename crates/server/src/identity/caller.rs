@@ -21,7 +21,7 @@ pub(crate) struct Caller {
     /// The in-flight quota that all connections of this principal share; `None` if its requests are
     /// not counted.
     pub(super) inflight_quota: Option<Arc<InflightQuota>>,
-    /// Its application's use of the member's limits; `None` if that is not counted.
+    /// Its credential name's use of the member's limits; `None` if that is not counted.
     pub(crate) account: Option<Arc<Account>>,
     /// Counts the caller's token as in use until the caller is dropped.
     _token_use: Option<TokenUse>,

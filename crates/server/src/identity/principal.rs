@@ -88,7 +88,7 @@ impl Principal {
     }
 
     /// The name under which the principal uses a member's limits. An application's units share one.
-    pub(super) fn application(&self) -> Arc<str> {
+    pub(super) fn credential_name(&self) -> Arc<str> {
         if self.role == Role::Unit { application(&self.name).into() } else { Arc::clone(&self.name) }
     }
 

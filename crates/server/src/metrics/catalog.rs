@@ -114,7 +114,7 @@ const CLIENTS: &[Metric] = &[
     Gauge.of(
         "tenure_limit_usage_ratio",
         "How full a shared limit is, in its fullest namespaces. Above 0.8, `application` names its \
-         largest user.",
+         largest user: a name prefix or a credential name.",
         |it| it.limits.iter().map(limit).collect(),
     ),
     Gauge.of("tenure_connections", "Open client connections.", |it| one(it.connections)),

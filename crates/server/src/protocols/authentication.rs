@@ -130,7 +130,7 @@ pub(super) async fn authenticate(service: &Service, mut request: Request, next: 
     if is_last { closing(response, version) } else { response }
 }
 
-/// Counts the connection against the caller's application. Returns true for a holder's request beyond
+/// Counts the connection against the credential name. Returns true for a holder's request beyond
 /// a limit. Its connection must then close, to make room for the next holder.
 fn count_connection(request: &Request, caller: &Caller) -> Result<bool, Exhausted> {
     let Some(permit) = request.extensions().get::<Arc<Permit>>() else { return Ok(false) };

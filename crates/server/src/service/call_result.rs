@@ -121,7 +121,7 @@ pub(crate) struct LeaseRequest {
     /// Whether this revoke would end a cooldown if the cluster version were higher.
     pub(crate) needs_upgrade: bool,
     /// Set for an extend that may wait for others.
-    pub(crate) patience: Option<Patience>,
+    pub(crate) keep_alive_delay: Option<Patience>,
     /// About how many leases are held. `None` if the time of the next extend is not to be aligned.
     pub(crate) held: Option<u64>,
 }
@@ -135,14 +135,14 @@ impl LeaseRequest {
             action,
             is_restricted: false,
             needs_upgrade: false,
-            patience: None,
+            keep_alive_delay: None,
             held: None,
         }
     }
 
     /// How long the request waited for others, with its client's consent.
     pub(super) fn waited(&self) -> Ttl {
-        self.patience.as_ref().map_or(Ttl::ZERO, Patience::waited)
+        self.keep_alive_delay.as_ref().map_or(Ttl::ZERO, Patience::waited)
     }
 
     /// Restricts the reply to what `caller` may see.

@@ -326,7 +326,7 @@ impl Service {
         responder: impl Responder,
     ) -> Proposal {
         let held = Some(self.held.load(Ordering::Relaxed));
-        let request = LeaseRequest { patience: draft.patience.clone(), held, ..request };
+        let request = LeaseRequest { keep_alive_delay: draft.patience.clone(), held, ..request };
         draft.into_proposal(caller, only_holder, request, responder)
     }
 

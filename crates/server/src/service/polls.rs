@@ -22,7 +22,7 @@ const POLL_STEP_MS: u64 = 2_000;
 const ROUND_SHARED_FOR: Duration = Duration::from_secs(1);
 /// A fleet's schedulers all wake on the hour. They must leave room for other reads.
 const IN_PROGRESS_MAX: usize = lease::READS_MAX / 8;
-/// After this time in the queue, a plan competes with other reads, where each application has a reserve.
+/// After this time in the queue, a plan competes with other reads, where light users have a reserve.
 /// It is shorter than the 2 s after which a client tries another member.
 const QUEUED_MAX: Duration = Duration::from_millis(1_500);
 

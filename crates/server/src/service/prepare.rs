@@ -89,13 +89,13 @@ pub(super) fn extend(extend: api::wire::Extend) -> PrepareResult<Draft> {
     };
     let draft = Draft::of(&request, extend.instance, command, extend.deadline_ms)?;
     let wanted_ms = extend.patience_ms.filter(|_| extend.value.is_none());
-    let patience = wanted_ms.and_then(|wanted_ms| patience(wanted_ms, ttl, draft.deadline));
+    let patience = wanted_ms.and_then(|wanted_ms| keep_alive_delay(wanted_ms, ttl, draft.deadline));
     Ok((request, Draft { patience, ..draft }))
 }
 
-/// The patience of an extend that asks for `wanted_ms`. `ttl` is zero if the extend names none, and
+/// The keep-alive delay of an extend that asks for `wanted_ms`. `ttl` is zero if the extend names none, and
 /// the extend then does not wait.
-fn patience(wanted_ms: u64, ttl: Ttl, deadline: Ttl) -> Option<Patience> {
+fn keep_alive_delay(wanted_ms: u64, ttl: Ttl, deadline: Ttl) -> Option<Patience> {
     let most = lease::patience_for(ttl);
     let limit_ms = wanted_ms.min(most.as_millis()).min(deadline.as_millis() / 4);
     (limit_ms > 0).then(|| Patience::new(Ttl::from_millis(limit_ms)))

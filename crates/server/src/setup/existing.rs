@@ -65,12 +65,12 @@ impl ExistingMember {
     ///
     /// # Errors
     /// Why the last probe failed.
-    pub fn wait_until_ready(&self, patience: Duration) -> Result<(), String> {
+    pub fn wait_until_ready(&self, timeout: Duration) -> Result<(), String> {
         let runtime = runtime().map_err(|error| error.to_string())?;
         let began = Instant::now();
         loop {
             match runtime.block_on(self.probe()) {
-                Err(_) if began.elapsed() < patience => std::thread::sleep(PROBE_PAUSE),
+                Err(_) if began.elapsed() < timeout => std::thread::sleep(PROBE_PAUSE),
                 result => return result.map_err(|error| error.to_string()),
             }
         }

@@ -10,13 +10,13 @@ use crate::machine::steps::{Effect, Input};
 
 #[test]
 fn attempt_fails_over_after_a_sixth_of_the_ttl_or_2_s() {
-    for (ttl_ms, patience_ms) in [(60_000, 2_000), (12_000, 2_000), (6_000, 1_000), (1_200, 200)] {
+    for (ttl_ms, hedge_delay_ms) in [(60_000, 2_000), (12_000, 2_000), (6_000, 1_000), (1_200, 200)] {
         let mut rig = Rig::connected(3);
         rig.ask(claim(ttl_ms), 5_000);
         let (first, _, _) = rig.sent_one();
         rig.opens();
-        assert!(rig.at(patience_ms - 1).opens().is_empty(), "ttl {ttl_ms}: too early");
-        let opens = rig.at(patience_ms).opens();
+        assert!(rig.at(hedge_delay_ms - 1).opens().is_empty(), "ttl {ttl_ms}: too early");
+        let opens = rig.at(hedge_delay_ms).opens();
         assert_eq!(opens.len(), 1, "ttl {ttl_ms}");
         assert_eq!(opens[0].1, 1, "the next endpoint");
         rig.input(Input::Opened { link: opens[0].0 });

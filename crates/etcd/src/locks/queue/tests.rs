@@ -80,6 +80,6 @@ fn abandoned_retry_deletes_the_key_only_while_it_waits() {
 async fn abandoned_call_repeats_its_delete_until_the_table_decides() {
     let decision = decided(Outcome::Refused(Refusal::Keys(KeyError::Full)));
     let call = call(&[OVERLOADED, replica::Answer::Unknown, decision]);
-    leave_patiently(&call, &Queue::new().join("job/1")).await;
+    leave_with_retries(&call, &Queue::new().join("job/1")).await;
     assert_eq!(call.port.service.writes.lock().unwrap().len(), 3);
 }

@@ -1,7 +1,7 @@
 //! Tests a leader's claims: their batches, and acquires that lose their caller before the grant.
 
 mod batches;
-mod patience;
+mod keep_alive_delay;
 mod revocations;
 
 use tokio::sync::oneshot;

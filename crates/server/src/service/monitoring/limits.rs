@@ -1,4 +1,4 @@
-//! Reads how full the shared limits are, and which application fills each.
+//! Reads how full the shared limits are, and which name prefix or credential name fills each.
 
 use api::wire::{ApplicationUsage, LimitUsage};
 use lease::Usage;
@@ -14,7 +14,7 @@ pub(super) fn of_member(service: &Service) -> Vec<LimitUsage> {
         member: Some(service.identity().1),
         used: usage.used,
         limit: usage.limit,
-        largest: usage.users.into_iter().next().map(application),
+        largest: usage.users.into_iter().next().map(largest_user),
     });
     limits.collect()
 }
@@ -29,7 +29,7 @@ pub(super) fn of_table(service: &Service) -> Vec<LimitUsage> {
     for (usage, limit) in &mut limits {
         service
             .backend
-            .peek(&mut |table, _| limit.largest = table.largest_application(usage).map(application));
+            .peek(&mut |table, _| limit.largest = table.largest_application(usage).map(largest_user));
     }
     limits.into_iter().map(|(_, limit)| limit).collect()
 }
@@ -44,6 +44,6 @@ fn convert(usage: &Usage) -> LimitUsage {
     }
 }
 
-fn application((application, used): (String, u64)) -> ApplicationUsage {
+fn largest_user((application, used): (String, u64)) -> ApplicationUsage {
     ApplicationUsage { application, used }
 }

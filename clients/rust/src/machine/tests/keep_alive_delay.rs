@@ -31,28 +31,28 @@ fn patience_ms(call: Call) -> Option<u64> {
 }
 
 #[test]
-fn keep_alive_is_patient_if_the_member_offers_it() {
+fn keep_alive_is_delayed_if_the_member_offers_it() {
     for (is_offered, expected) in [(true, Some(240)), (false, None)] {
         assert_eq!(patience_ms(keeping(is_offered).at(4_000).respond(granted(5, 12_000))), expected);
     }
 }
 
 #[test]
-fn retry_is_not_patient() {
+fn retry_is_not_delayed() {
     let mut rig = keeping(true);
     rig.at(4_000).respond(no(Code::Overloaded));
     assert_eq!(patience_ms(rig.at(5_000).sent_one().2), None);
 }
 
 #[test]
-fn explicit_extend_is_not_patient() {
+fn explicit_extend_is_not_delayed() {
     let mut rig = keeping(true);
     rig.at(100).ask(extend(5), 60_000);
     assert_eq!(patience_ms(rig.sent_one().2), None);
 }
 
 #[test]
-fn keep_alive_close_to_its_deadline_is_not_patient() {
+fn keep_alive_close_to_its_deadline_is_not_delayed() {
     let mut rig = keeping(true);
     // The process was paused, and so sends its first attempt late.
     rig.machine.handle(crate::Instant::from_millis(6_000), Input::Wake, &mut rig.seen);

@@ -1,8 +1,8 @@
-//! Groups names into *applications*, which share the limits of a namespace.
+//! Groups names by *name prefix*. The prefixes share the limits of a namespace.
 //!
-//! An application is a prefix of names. The first of these rules that applies defines it:
+//! The first of these rules that applies gives a name's prefix:
 //!
-//! | rule | name | application |
+//! | rule | name | name prefix |
 //! |---|---|---|
 //! | the longest root of a stored credential that covers the name | `locks/a/7` | `locks/a/` |
 //! | the name through its first slash, except a leading one | `orders/for/7` | `orders/` |
@@ -17,10 +17,10 @@ use crate::{Name, Namespace, Role, Settings};
 
 /// The leases that the credentials name, by namespace.
 #[derive(Debug)]
-pub(crate) struct Applications(BTreeMap<Namespace, BTreeSet<Name>>);
+pub(crate) struct NamePrefixes(BTreeMap<Namespace, BTreeSet<Name>>);
 
-impl Applications {
-    pub(crate) fn new(settings: &Settings) -> Applications {
+impl NamePrefixes {
+    pub(crate) fn new(settings: &Settings) -> NamePrefixes {
         let mut spaces: BTreeMap<Namespace, BTreeSet<Name>> = BTreeMap::new();
         for credential in settings.credentials.values() {
             let Some(namespace) = &credential.namespace else { continue };
@@ -30,10 +30,10 @@ impl Applications {
                 roots.insert(Name::unchecked(credential.principal.as_str()));
             }
         }
-        Applications(spaces)
+        NamePrefixes(spaces)
     }
 
-    /// The application of a lease or job.
+    /// The name prefix of a lease or job.
     pub(crate) fn of(&self, namespace: &Namespace, name: &str) -> String {
         let parents = name.rmatch_indices('/').map(|(at, _)| &name[..at]);
         let mut covering = std::iter::once(name).chain(parents);
@@ -46,7 +46,7 @@ impl Applications {
     }
 }
 
-/// The application of a name or key that no credential covers. It splits no character.
+/// The name prefix of a name or key that no credential covers. It splits no character.
 pub(crate) fn stem(name: &[u8]) -> &[u8] {
     let slash = (1..name.len()).find(|at| name[*at] == b'/');
     let end = slash.map(|at| at + 1).or_else(|| name.iter().position(u8::is_ascii_digit));

@@ -1,4 +1,4 @@
-//! Tests when a leader proposes patient extends.
+//! Tests when a leader proposes delayed extends.
 
 use super::*;
 use crate::Patience;
@@ -27,7 +27,7 @@ impl Holding {
         Holding { rig, clock, start }
     }
 
-    /// Submits patient extends. Returns whether they woke the driver, and their patience.
+    /// Submits delayed extends. Returns whether they woke the driver, and their delay.
     fn extend(&self, count: usize, limit_ms: u64) -> (bool, Patience) {
         let (shared, cx) = (&self.rig.shared, Context::from_waker(std::task::Waker::noop()));
         shared.poll_poked(&cx);
@@ -50,7 +50,7 @@ impl Holding {
 }
 
 #[test]
-fn patient_extend_joins_the_tick_without_a_wake_up() {
+fn delayed_extend_joins_the_tick_without_a_wake_up() {
     let mut holding = Holding::new();
     assert_eq!(holding.batches_at(100), [0; 0]);
     let (has_woken, patience) = holding.extend(2, 250);
@@ -61,7 +61,7 @@ fn patient_extend_joins_the_tick_without_a_wake_up() {
 }
 
 #[test]
-fn shortest_patience_ends_the_wait() {
+fn shortest_delay_ends_the_wait() {
     let mut holding = Holding::new();
     holding.extend(1, 250);
     assert!(holding.extend(1, 20).0, "the driver must set an earlier timer");
@@ -72,7 +72,7 @@ fn shortest_patience_ends_the_wait() {
 }
 
 #[test]
-fn patient_extend_joins_another_command() {
+fn delayed_extend_joins_another_command() {
     let mut holding = Holding::new();
     holding.extend(1, 250);
     submit(&holding.rig.shared, Command::Release { token: Token::from_u64(1) });
@@ -80,7 +80,7 @@ fn patient_extend_joins_another_command() {
 }
 
 #[test]
-fn sixty_four_patient_extends_do_not_wait() {
+fn sixty_four_delayed_extends_do_not_wait() {
     let mut holding = Holding::new();
     assert!(!holding.extend(63, 250).0);
     assert!(holding.extend(1, 250).0);
@@ -88,7 +88,7 @@ fn sixty_four_patient_extends_do_not_wait() {
 }
 
 #[test]
-fn stop_answers_a_patient_extend() {
+fn stop_answers_a_delayed_extend() {
     let mut holding = Holding::new();
     let (_, patience) = holding.extend(1, 250);
     holding.rig.shared.begin_stop();

@@ -1,11 +1,11 @@
-//! Holds back *patient* extends, so that they share a log entry. docs/internals/adr/0026 gives the reasons.
+//! Holds back keep-alives, so that they share a log entry. docs/internals/adr/0026 gives the reasons.
 //!
-//! A patient extend is a keep-alive that no program waits for. It stays in the inbox of the member
+//! A delayed extend is a keep-alive that no program waits for. It stays in the inbox of the member
 //! that received it until one of these happens:
 //!
 //! * another command arrives, or the leader's tick is due, and so causes an entry anyway;
-//! * [`GROUP_MAX`] patient extends have collected;
-//! * the patience of one of them ends;
+//! * [`GROUP_MAX`] delayed extends have collected;
+//! * the keep-alive delay of one of them ends;
 //! * the member stops.
 //!
 //! After that it is an ordinary command. A leader therefore never holds back a forwarded extend.
@@ -16,10 +16,11 @@ use lease::Ttl;
 
 use crate::clock::Mono;
 
-/// This many patient extends are worth an entry.
+/// This many delayed extends are worth an entry.
 const GROUP_MAX: usize = 64;
 
-/// Allows a proposal to wait for others. Clones share the record of how long it waited.
+/// A keep-alive delay, which lets a proposal wait for others. Clones share the record of how long
+/// it waited.
 #[derive(Clone, Debug)]
 pub struct Patience {
     limit: Ttl,
@@ -38,20 +39,20 @@ impl Patience {
     }
 }
 
-/// The patient proposals in the inbox.
+/// The delayed proposals in the inbox.
 #[derive(Default)]
-pub(crate) struct PatientGroup {
-    /// The arrival and the patience of each.
+pub(crate) struct DelayedGroup {
+    /// The arrival and the delay of each.
     members: Vec<(Mono, Patience)>,
-    /// When the first patience ends. `None` if and only if `members` is empty.
+    /// When the first delay ends. `None` if and only if `members` is empty.
     ends: Option<Mono>,
 }
 
-impl PatientGroup {
-    pub(crate) fn push(&mut self, patience: Patience, now: Mono) {
-        let ends = now.after(patience.limit);
+impl DelayedGroup {
+    pub(crate) fn push(&mut self, delay: Patience, now: Mono) {
+        let ends = now.after(delay.limit);
         self.ends = Some(self.ends.map_or(ends, |earlier| earlier.min(ends)));
-        self.members.push((now, patience));
+        self.members.push((now, delay));
     }
 
     /// Until when an inbox with this many `proposals` in all may hold them back. `None` if it may
@@ -63,8 +64,8 @@ impl PatientGroup {
     /// Records that the driver has taken the proposals.
     pub(crate) fn release(&mut self, now: Mono) {
         self.ends = None;
-        for (arrived, patience) in self.members.drain(..) {
-            patience.waited.get_or_init(|| now.since(arrived).min(patience.limit));
+        for (arrived, delay) in self.members.drain(..) {
+            delay.waited.get_or_init(|| now.since(arrived).min(delay.limit));
         }
     }
 }

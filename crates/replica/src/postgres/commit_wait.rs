@@ -20,13 +20,13 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Wait,
-    /// Read the log, and report an intact term to [`Patience::on_checked`].
+    /// Read the log, and report an intact term to [`CommitWait::on_checked`].
     Check,
     Resign(&'static str),
 }
 
 /// The wait for the next confirmation.
-pub(super) struct Patience {
+pub(super) struct CommitWait {
     stopwatch: Stopwatch,
     /// The running time since the wait began.
     unconfirmed: Duration,
@@ -34,10 +34,10 @@ pub(super) struct Patience {
     unchecked: Duration,
 }
 
-impl Patience {
-    pub(super) fn new(now: Mono) -> Patience {
+impl CommitWait {
+    pub(super) fn new(now: Mono) -> CommitWait {
         let stopwatch = Stopwatch::new(Duration::from_nanos(now.0));
-        Patience { stopwatch, unconfirmed: Duration::ZERO, unchecked: Duration::ZERO }
+        CommitWait { stopwatch, unconfirmed: Duration::ZERO, unchecked: Duration::ZERO }
     }
 
     pub(super) fn on_checked(&mut self) {
@@ -85,12 +85,12 @@ mod tests {
 
     /// The milliseconds until the leader resigns.
     fn resigns_after(answers_reads: bool, write_ms: u64) -> u64 {
-        let (mut patience, timing) = (Patience::new(Mono(0)), Timing::default());
+        let (mut wait, timing) = (CommitWait::new(Mono(0)), Timing::default());
         timing.record_write(Duration::from_millis(write_ms));
         let resigns = |millis: &u64| {
-            let verdict = patience.verdict(Mono(millis * 1_000_000), &timing);
+            let verdict = wait.verdict(Mono(millis * 1_000_000), &timing);
             if verdict == Verdict::Check && answers_reads {
-                patience.on_checked();
+                wait.on_checked();
             }
             matches!(verdict, Verdict::Resign(_))
         };
@@ -106,6 +106,6 @@ mod tests {
 
     #[test]
     fn pause_is_no_reason_to_resign() {
-        assert_eq!(Patience::new(Mono(0)).verdict(Mono(60_000_000_000), &Timing::default()), Verdict::Wait);
+        assert_eq!(CommitWait::new(Mono(0)).verdict(Mono(60_000_000_000), &Timing::default()), Verdict::Wait);
     }
 }
