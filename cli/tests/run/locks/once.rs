@@ -58,7 +58,7 @@ fn job_longer_than_its_period_times_out_early_waiters_and_skips_later_ones() {
 }
 
 #[test]
-fn skip_long_after_the_success_names_once_each() {
+fn skip_long_after_the_success_names_cron() {
     let node = Server::start();
     start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
     let warns = |args| start(&node, args, "true").ends_as("skipped", 0).stderr.contains("use --cron\n");
