@@ -98,7 +98,11 @@ def check_parameters(call: str, work: object) -> None:
     if not (inspect.isfunction(work) or inspect.ismethod(work)) or hasattr(work, "__signature__"):
         return
     try:
-        inspect.signature(work, follow_wrapped=False).bind(None)
+        signature = inspect.signature(work, follow_wrapped=False)
+    except Exception:  # Since Python 3.14, this evaluates annotations, whose names may be missing.
+        return
+    try:
+        signature.bind(None)
     except TypeError as error:
         raise TypeError(f"{call} calls its work with one argument, the guard: {error}") from None
 

@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import inspect
+import sys
 from typing import Any
 
 import pytest
@@ -36,3 +37,10 @@ def test_decorator_may_supply_arguments() -> None:
     check_work("lead", decorated)
     decorated.__signature__ = inspect.signature(work)
     check_work("lead", decorated)
+
+
+def test_annotation_may_name_a_type_that_is_not_imported() -> None:
+    annotation = "Guard" if sys.version_info >= (3, 14) else "'Guard'"
+    names: dict[str, Any] = {}
+    exec(f"def work(guard: {annotation}): pass", names)
+    check_work("lead", names["work"])
