@@ -9,10 +9,20 @@ clean_commit() {
 }
 
 tested_commit=$(clean_commit)
+# These variables change what a pass means.
+[ -z "${PYTEST_ADDOPTS:-}${TEST_PYTHON:-}${UPDATE_GOLDENFILES:-}" ] || tested_commit=
 # Set by --full.
 resumes=false
 
 is_on_tested_commit() { [[ -n $tested_commit && $(clean_commit) == "$tested_commit" ]]; }
+
+# Stops recording once the work tree differs. Even if the change is undone, a build may contain it.
+check_work_tree() {
+  if ! is_on_tested_commit; then
+    tested_commit=
+    ! $resumes || echo "This result is not recorded: see \"resumes\" in CONTRIBUTING.md."
+  fi
+}
 
 # Prints the results of a part or suite on this commit, oldest first.
 earlier_results() { # name

@@ -156,7 +156,12 @@ suites() { # markers, pattern of the suites to leave out
     case $code in
       0) passed+=("$suite") && record_result "$name" passed ;;
       5) ;; # It has no such test.
-      *) failed+=("$suite") && record_result "$name" FAILED ;;
+      *)
+        failed+=("$suite")
+        record_result "$name" FAILED
+        # The run may be killed before the part ends.
+        record_result "$current_part" FAILED
+        ;;
     esac
   done
   echo "passed: ${passed[*]:-none}; failed: ${failed[*]:-none}"
