@@ -10,6 +10,7 @@ from .drivers import DRIVERS, Driver
 from .fake.cluster import fail
 from .rules.rig import RUNNING_MAX, TIME_LIMIT_SECONDS, start_rig
 
+# Rust never resends an acquire after its timeout. It reports "unavailable", and keeps its link.
 CASES = [driver.case() for driver in DRIVERS if driver.name in ("go", "java", "node", "python")]
 
 
