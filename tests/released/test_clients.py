@@ -100,8 +100,11 @@ class CurrentClients(unittest.TestCase):
     def test_go(self) -> None:
         if not shutil.which("go", path=GO["PATH"]):
             run(ROOT / "clients/go/run", "build", env=PROXIES)  # Installs Go.
-        project = shutil.copytree(self.programs / "go", self.folder / "go")
-        run("go", "mod", "edit", f"-replace=tenure={self.client('go')}", cwd=project, env=GO)
+        # The program's go.mod has the relative path of the client.
+        tree = self.folder / "tree"
+        source = self.programs / "go"
+        project = shutil.copytree(source, tree / source.relative_to(ROOT))
+        (tree / "clients").symlink_to(self.client("go").parent)
         run("go", "build", cwd=project, env=GO)
         self.assert_passes(project / "program")
         run("go", "test", "-count=1", "-vet=off", cwd=project, env=GO)

@@ -2,6 +2,7 @@ package kubelock_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -29,6 +30,8 @@ const (
 	waitMax       = 2 * time.Minute
 )
 
+var binary = cmp.Or(os.Getenv("TENURE_BIN"), "../../../target/debug/tenure")
+
 func TestMain(m *testing.M) {
 	if os.Getenv("KUBELOCK_EXAMPLE") != "" {
 		Example()
@@ -51,7 +54,7 @@ type rig struct {
 func newRig(t *testing.T) rig {
 	t.Parallel()
 	r := rig{T: t}
-	server := exec.Command(os.Getenv("TENURE_BIN"), "dev-cluster", "--members=1", "--json",
+	server := exec.Command(binary, "dev-cluster", "--members=1", "--json",
 		"--until-stdin-ends", "--data="+t.TempDir()+"/cluster")
 	stdin, err := server.StdinPipe()
 	r.check(err)
@@ -129,7 +132,7 @@ func (r rig) expectEnd(why string) {
 
 func (r rig) revoke(flags ...string) {
 	args := append([]string{"revoke", leaseName, "--endpoints", r.endpoint}, flags...)
-	r.check(exec.Command(os.Getenv("TENURE_BIN"), args...).Run())
+	r.check(exec.Command(binary, args...).Run())
 }
 
 // behindProxy returns a rig whose clients use a proxy. After cut, the proxy drops all bytes.

@@ -4,13 +4,10 @@
 # The packages come from $DEBIAN_MIRROR, or else from the Debian mirror that apt uses. apt verifies
 # them with the keys in $DEBIAN_KEYRING, by default those of the package debian-archive-keyring.
 
-unpack_debian() ( # absolute folder, [--with-dependencies], packages
+unpack_debian() ( # absolute folder, packages
   fail() { echo "$*" >&2 && exit 1; }
   folder=$1
   shift
-  fetch=(download)
-  # apt gets an empty package database, so it fetches all dependencies.
-  [ "$1" != --with-dependencies ] || { fetch=(install --download-only --no-install-recommends) && shift; }
   keyring=${DEBIAN_KEYRING:-/usr/share/keyrings/debian-archive-keyring.gpg}
   [ -r "$keyring" ] || fail "$keyring is missing: install debian-archive-keyring, or set DEBIAN_KEYRING"
   # shellcheck disable=SC2016 # apt expands it.
@@ -27,6 +24,6 @@ unpack_debian() ( # absolute folder, [--with-dependencies], packages
     -o Dir::State="$state" -o Dir::State::status=/dev/null -o Dir::Cache="$state"
     -o APT::Sandbox::User="$(id -un)")
   "${apt[@]}" update --error-on=any
-  "${apt[@]}" "${fetch[@]}" "$@"
+  "${apt[@]}" download "$@"
   for file in *.deb; do dpkg-deb --extract "$file" "$folder"; done
 )

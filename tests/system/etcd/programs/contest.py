@@ -16,7 +16,7 @@ from .programs import Program
 #: A short turn lasts this long, so that a waiter has time to enter wrongly.
 TURN_SECONDS = 0.1
 #: After an error, a key may block the lock for its TTL. A handover may take this much longer.
-PATIENCE_SECONDS = 30
+MARGIN_SECONDS = 30
 
 
 class State(enum.Enum):
@@ -128,7 +128,7 @@ class Contest:
             holder.process.request()
 
     def _await(self, what: str, is_done: Callable[[], bool], seconds: float | None = None) -> None:
-        seconds = seconds or self.ttl + PATIENCE_SECONDS
+        seconds = seconds or self.ttl + MARGIN_SECONDS
         deadline = time.monotonic() + seconds
         while not is_done():
             if time.monotonic() > deadline or not self._step(deadline):

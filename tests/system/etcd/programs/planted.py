@@ -28,8 +28,8 @@ def planted(setting: Setting) -> str:
     """The checks detect an overlap, a lost lease, a stall, a stale token and a lost update."""
     member = setting.cluster.leader()
 
-    def new_contest(label: str) -> Contest:
-        return new_contests(setting, {label: LINEUPS["go-lock"]}, lambda *_: [member])[0]
+    def new_contest(label: str, lineup: str = "go-lock") -> Contest:
+        return new_contests(setting, {label: LINEUPS[lineup]}, lambda *_: [member])[0]
 
     # One contender locks another name.
     contest = new_contest("overlap")
@@ -39,14 +39,16 @@ def planted(setting: Setting) -> str:
         contest.hold(WAIT_SECONDS_MAX)
 
     # The only contender loses its lease.
-    contest = new_contest("dropout")
-    del contest.contenders[1:]
-    contest.line_up()
-    start = f"{contest.contenders[0].name}/".encode()
-    keys = {"key": base64.b64encode(start).decode(), "range_end": "AA==", "limit": 1}
-    post(member, "/v3/lease/revoke", {"ID": post(member, "/v3/kv/range", keys)["kvs"][0]["lease"]})
-    with detects(Dropout):
-        contest.hold(WAIT_SECONDS_MAX)
+    for lineup in ("go-lock", "jetcd-lock"):
+        contest = new_contest(f"dropout-{lineup}", lineup)
+        del contest.contenders[1:]
+        contest.line_up()
+        start = f"{contest.contenders[0].name}/".encode()
+        keys = {"key": base64.b64encode(start).decode(), "range_end": "AA==", "limit": 1}
+        lease = post(member, "/v3/kv/range", keys)["kvs"][0]["lease"]
+        post(member, "/v3/lease/revoke", {"ID": lease})
+        with detects(Dropout):
+            contest.hold(WAIT_SECONDS_MAX)
 
     # The test waits for less than the dead holder's lease has left.
     contest = new_contest("stall")

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from rig import ROOT, Member
+from rig.builds import JVM_OPTIONS
 
 HERE = Path(__file__).resolve().parent
 BUILT = ROOT / "target/etcd-programs"
@@ -87,10 +88,12 @@ class Program:
         }
 
 
+#: etcdctl contains Go's client 3.5, and the Go program has 3.7.
 #: The default of 2 s for a connection is too short on a loaded machine.
 ETCDCTL = ("etcdctl", "--dial-timeout=30s")
 GO, RUST = [BUILT / "go/program"], [BUILT / "rust/debug/with-etcd-client"]
 NODE = ["node", str(HERE / "node/main.js")]
+JVM = ["java", *JVM_OPTIONS, f"@{BUILT}/java-arguments"]
 #: Node's library puts this before the name of an election.
 ELECTIONS = "election/"
 
@@ -126,6 +129,7 @@ QUEUE_LOCKS = [
     ETCDCTL_LOCK,
     Program("go-lock", GO, "lock", fails_over=True, resumes=True),
     Program("rust-lock", RUST, "lock", fails_over=True, needs_live_endpoints=True),
+    Program("jetcd-lock", [*JVM, "tenure.jetcd.Main"], "lock", fails_over=True),
 ]
 #: Locks with the one key /locks/NAME.
 KEY_LOCKS = [

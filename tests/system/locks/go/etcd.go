@@ -11,7 +11,7 @@ import (
 
 // connect opens one session. All cycles share its lease.
 func connect(ctx context.Context) cycle {
-	client := must(clientv3.New(clientv3.Config{Endpoints: addresses}))
+	client := must(clientv3.New(clientv3.Config{Endpoints: arguments.addresses}))
 	session := must(concurrency.NewSession(client))
 	return func(name string) uint64 {
 		mutex := concurrency.NewMutex(session, name)

@@ -1,6 +1,3 @@
-// A build without modules would get the runtime settings of Go 1.20.
-//go:debug default=go1.24
-
 // The worker for Go. A build tag chooses the library. ../workers.py describes the arguments, the
 // input and the output.
 package main
@@ -17,13 +14,20 @@ import (
 	"time"
 )
 
-var (
-	system    = os.Args[1]
-	addresses = strings.Split(os.Args[2], ",")
-	prefix    = os.Args[3]
-	slots     = must(strconv.Atoi(os.Args[4]))
-	threads   = must(strconv.Atoi(os.Getenv("THREADS")))
-)
+// Each library uses only some of the arguments.
+var arguments = struct {
+	system    string
+	addresses []string
+	prefix    string
+	slots     int
+}{
+	system:    os.Args[1],
+	addresses: strings.Split(os.Args[2], ","),
+	prefix:    os.Args[3],
+	slots:     must(strconv.Atoi(os.Args[4])),
+}
+
+var threads = must(strconv.Atoi(os.Getenv("THREADS")))
 
 // A cycle locks and unlocks. It returns the fencing token, or 0.
 type cycle func(name string) uint64
@@ -46,7 +50,7 @@ func runRound(run cycle, seconds float64) [][][2]any {
 	start := time.Now()
 	work := func(thread int) {
 		defer running.Done()
-		name := prefix + "-" + strconv.Itoa(thread)
+		name := arguments.prefix + "-" + strconv.Itoa(thread)
 		for end := 0.0; end < seconds; {
 			token := run(name)
 			end = time.Since(start).Seconds()

@@ -20,11 +20,11 @@ const (
 )
 
 func connect(ctx context.Context) cycle {
-	if system == "waitaof" {
+	if arguments.system == "waitaof" {
 		return connectPrimary(ctx)
 	}
 	var pools []pool.Pool
-	for _, address := range addresses {
+	for _, address := range arguments.addresses {
 		pools = append(pools, goredis.NewPool(newClient(address)))
 	}
 	locks := redsync.New(pools...)
@@ -43,7 +43,7 @@ func newClient(address string) *redis.Client {
 }
 
 func connectPrimary(ctx context.Context) cycle {
-	client := newClient(addresses[0])
+	client := newClient(arguments.addresses[0])
 	unlock := must(client.ScriptLoad(ctx, unlockScript).Result())
 	write := func(command ...any) {
 		pipeline := client.Pipeline()
