@@ -20,7 +20,7 @@ is_on_tested_commit() { [[ -n $tested_commit && $(clean_commit) == "$tested_comm
 check_work_tree() {
   if ! is_on_tested_commit; then
     tested_commit=
-    ! $resumes || echo "This result is not recorded: see \"resumes\" in CONTRIBUTING.md."
+    ! $resumes || echo "This result is not recorded, because the work tree has changes, or a variable alters the tests. See CONTRIBUTING.md."
   fi
 }
 
