@@ -3,17 +3,18 @@
 //!
 //! ```text
 //! accept ─▶ first byte ─▶ first record ─▶ source permit ─▶ slot ─▶ key exchange ─▶ HTTP
-//!           │ not TLS                     (128 each)       (64)    │ failed: alert
+//!           │ not TLS                     (128 each)       (2-64)  │ failed: alert
 //!           ▼                                                      ▼
 //!         closed ◀────────────── 5 s for all steps ───────────── closed
 //! ```
 //!
 //! A handshake needs a *slot* to start its key exchange, which limits the server's cryptographic
-//! work. A slow client loses its slot after 50 ms and continues its handshake without it. Occupying
-//! all slots therefore takes 1,280 abandoned hellos per second. One address may have 128 handshakes
-//! in progress, or 25 abandoned hellos per second, so an attacker needs fifty addresses. Existing
-//! connections are served even then.
+//! work. A slow client loses its slot after 50 ms and continues its handshake without it. A member
+//! that is short of CPU time has fewer [`slots`], and a long [`queue`] serves its newest connections
+//! first. `docs/reference/operating.md` has the effect of abandoned handshakes.
 
+mod queue;
+mod slots;
 mod sources;
 #[cfg(test)]
 mod tests;
@@ -29,7 +30,7 @@ use lease::{HANDSHAKES_MAX, HANDSHAKES_OF_SOURCE_MAX};
 use rustls::ServerConfig;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::log::LogLimiter;
@@ -37,6 +38,8 @@ use crate::protocols::reply::raw_problem;
 use crate::tls::{
     ClientCertificate, ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, resumable,
 };
+use queue::BACKLOG_AFTER;
+use slots::Slots;
 use sources::Sources;
 
 /// Timeout from accept to the end of the handshake.
@@ -61,7 +64,7 @@ type Secured = (TlsConnection, Option<ClientCertificate>, Option<Issuer>);
 /// The TLS configuration and handshake limits of the port.
 pub(crate) struct Handshakes {
     sources: Sources,
-    slots: Semaphore,
+    slots: Slots,
     within: Duration,
     slot_for: Duration,
     port: Arc<ReloadingCert<Arc<ClientPort>>>,
@@ -85,7 +88,7 @@ impl Handshakes {
         ticket_keys: Option<Arc<TicketKeys>>,
         counters: Arc<HandshakeCounters>,
     ) -> Handshakes {
-        let (sources, slots) = (Sources::new(HANDSHAKES_OF_SOURCE_MAX), Semaphore::new(HANDSHAKES_MAX));
+        let (sources, slots) = (Sources::new(HANDSHAKES_OF_SOURCE_MAX), Slots::new(HANDSHAKES_MAX));
         Handshakes { sources, slots, within: WITHIN, slot_for: SLOT_FOR, port, ticket_keys, counters }
     }
 
@@ -101,41 +104,32 @@ impl Handshakes {
     /// connection.
     pub(crate) async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<Secured> {
         let mut stage = Stage::Hello;
-        match timeout(self.within, self.steps(stream, peer, &mut stage)).await {
-            Ok(secured) => secured,
-            Err(_) => {
-                if let Some(held_back) = SLOW.pass(Instant::now()) {
-                    let within = self.within;
-                    match stage {
-                        Stage::Hello => {
-                            tracing::warn!(%peer, ?within, held_back, "closed a connection: timed out waiting for the TLS hello")
-                        }
-                        Stage::SourcePermit => {
-                            tracing::warn!(
-                                %peer, ?within, held_back,
-                                "closed a connection: its address is at the limit of \
-                                 {HANDSHAKES_OF_SOURCE_MAX} concurrent handshakes; connect more \
-                                 slowly, or from more addresses"
-                            );
-                        }
-                        Stage::Slot => {
-                            tracing::warn!(
-                                %peer, ?within, held_back,
-                                "closed a connection: this member is at the limit of {HANDSHAKES_MAX} \
-                                 concurrent handshakes; connect more slowly, or to more members"
-                            );
-                        }
-                        Stage::Crypto => {
-                            tracing::warn!(%peer, ?within, held_back, "closed a connection: the TLS handshake timed out");
-                        }
-                    }
-                }
-                None
-            }
-        }
+        timeout(self.within, self.steps(stream, peer, &mut stage)).await.unwrap_or_else(|_| {
+            self.log_timeout(peer, stage, self.within);
+            None
+        })
+    }
+
+    fn log_timeout(&self, peer: SocketAddr, stage: Stage, within: Duration) {
+        let Some(held_back) = SLOW.pass(Instant::now()) else { return };
+        let cause = match stage {
+            Stage::Hello => "timed out waiting for the TLS hello",
+            Stage::SourcePermit => &format!(
+                "its address is at the limit of {HANDSHAKES_OF_SOURCE_MAX} concurrent handshakes; connect \
+                 more slowly, or from more addresses"
+            ),
+            Stage::Slot => &format!(
+                "this member is at the limit of {} concurrent handshakes; connect more slowly, or to more \
+                 members, or give this member more CPU time",
+                self.slots.count()
+            ),
+            Stage::Crypto => "the TLS handshake timed out",
+        };
+        tracing::warn!(%peer, ?within, held_back, "closed a connection: {cause}");
     }
 
     async fn steps(&self, stream: TcpStream, peer: SocketAddr, stage: &mut Stage) -> Option<Secured> {
+        let accepted_at = Instant::now();
         let mut first = [0];
         match stream.peek(&mut first).await {
             Ok(1..) if first[0] == RECORD_HANDSHAKE => {}
@@ -164,19 +158,36 @@ impl Handshakes {
             log_failure(peer, &error);
             return None;
         }
-        *stage = Stage::SourcePermit;
-        // Unlike the slot, this permit is held for the whole handshake.
-        let place = self.sources.enter(peer).await;
         *stage = Stage::Slot;
-        let slot = self.slots.acquire().await.ok()?;
-        // Skip the key exchange if the client disconnected while waiting for a slot.
-        if let Some(Ok(0) | Err(_)) = secured.inner().peek(&mut first).now_or_never() {
-            return None;
-        }
+        let admitted = async {
+            *stage = Stage::SourcePermit;
+            // Unlike the slot, this permit is held for the whole handshake.
+            let place = self.sources.enter(peer, accepted_at).await;
+            *stage = Stage::Slot;
+            (place, self.slots.acquire(accepted_at).await)
+        };
+        let (place, slot) = tokio::select! {
+            biased;
+            () = disconnected(secured.inner()) => {
+                // After a short wait, the client has probably reached another member first.
+                if accepted_at.elapsed() >= BACKLOG_AFTER {
+                    self.log_timeout(peer, *stage, accepted_at.elapsed());
+                }
+                return None;
+            }
+            permits = admitted => permits,
+        };
         *stage = Stage::Crypto;
         let done = {
             let mut handshake = pin!(secured.handshake());
-            let in_slot = timeout(self.slot_for, handshake.as_mut()).await;
+            // The first poll computes the key exchange.
+            let began = Instant::now();
+            let at_once = handshake.as_mut().now_or_never();
+            self.slots.record(began.elapsed(), Handle::current().metrics().num_workers());
+            let in_slot = match at_once {
+                Some(done) => Ok(done),
+                None => timeout(self.slot_for, handshake.as_mut()).await,
+            };
             drop(slot);
             match in_slot {
                 Ok(done) => done,
@@ -197,6 +208,13 @@ impl Handshakes {
                 None
             }
         }
+    }
+}
+
+/// Waits until the client disconnects. Unread data hides the disconnect.
+async fn disconnected(stream: &TcpStream) {
+    if let Ok(1..) = stream.peek(&mut [0]).await {
+        std::future::pending().await
     }
 }
 

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
+use super::queue::{Permit, Queue};
 use crate::identity::source_of;
 
 /// The sources that have a running or waiting handshake.
@@ -22,7 +22,7 @@ pub(super) struct Sources {
 
 #[derive(Debug)]
 struct SourceState {
-    semaphore: Arc<Semaphore>,
+    queue: Arc<Queue>,
     /// Handshakes that hold or wait for a permit.
     count: usize,
 }
@@ -33,7 +33,7 @@ pub(super) struct SourcePermit<'a> {
     sources: &'a Sources,
     source: IpAddr,
     /// `None` while waiting.
-    permit: Option<OwnedSemaphorePermit>,
+    permit: Option<Permit>,
 }
 
 impl Sources {
@@ -42,19 +42,18 @@ impl Sources {
     }
 
     /// Waits for a permit of the peer's source.
-    pub(super) async fn enter(&self, peer: SocketAddr) -> SourcePermit<'_> {
-        let (mut place, semaphore) = self.register(source_of(peer));
-        // This cannot fail, because the semaphore is never closed.
-        place.permit = semaphore.acquire_owned().await.ok();
+    pub(super) async fn enter(&self, peer: SocketAddr, accepted_at: Instant) -> SourcePermit<'_> {
+        let (mut place, queue) = self.register(source_of(peer));
+        place.permit = Some(queue.acquire(accepted_at).await);
         place
     }
 
-    fn register(&self, source: IpAddr) -> (SourcePermit<'_>, Arc<Semaphore>) {
+    fn register(&self, source: IpAddr) -> (SourcePermit<'_>, Arc<Queue>) {
         let mut known = self.known();
-        let new = || SourceState { semaphore: Arc::new(Semaphore::new(self.each)), count: 0 };
+        let new = || SourceState { queue: Queue::new(self.each), count: 0 };
         let state = known.entry(source).or_insert_with(new);
         state.count += 1;
-        (SourcePermit { sources: self, source, permit: None }, Arc::clone(&state.semaphore))
+        (SourcePermit { sources: self, source, permit: None }, Arc::clone(&state.queue))
     }
 
     /// The number of handshakes that hold or wait for a permit.
@@ -91,14 +90,14 @@ mod tests {
     fn limit_is_per_source_and_idle_sources_are_removed() {
         let sources = Sources::new(2);
         let peer = |text: &str| SocketAddr::new(text.parse().unwrap(), 9);
-        let enter = |text| sources.enter(peer(text)).now_or_never();
+        let enter = |text| sources.enter(peer(text), Instant::now()).now_or_never();
         let (first, second) = (enter("10.0.0.1").unwrap(), enter("::ffff:10.0.0.1").unwrap());
-        let mut third = Box::pin(sources.enter(peer("10.0.0.1")));
+        let mut third = Box::pin(sources.enter(peer("10.0.0.1"), Instant::now()));
         assert!(third.as_mut().now_or_never().is_none());
         assert!(enter("10.0.0.2").is_some(), "another source has its own limit");
         drop(first);
         let third = third.as_mut().now_or_never().unwrap();
-        let waits = Box::pin(sources.enter(peer("10.0.0.1")));
+        let waits = Box::pin(sources.enter(peer("10.0.0.1"), Instant::now()));
         drop((second, third, waits));
         assert!(sources.known().is_empty());
     }

@@ -31,7 +31,7 @@ fn sides(folder: &Path, of_source: usize) -> (Handshakes, Arc<ClientConfig>) {
         .with_root_certificates(roots)
         .with_no_client_auth();
     let defaults = Handshakes::new(Arc::new(client_port(files).unwrap()), None, Arc::default());
-    let (sources, slots) = (Sources::new(of_source), Semaphore::new(1));
+    let (sources, slots) = (Sources::new(of_source), Slots::new(1));
     let (within, slot_for) = (Duration::from_secs(60), Duration::from_millis(50));
     (Handshakes { sources, slots, within, slot_for, ..defaults }, Arc::new(client))
 }
@@ -45,6 +45,13 @@ async fn mute(listener: &TcpListener, client: &Arc<ClientConfig>) -> (TcpStream,
     mute.write_all(&hello).await.unwrap();
     let (stream, peer) = listener.accept().await.unwrap();
     (mute, stream, peer)
+}
+
+/// Waits until this many handshakes run or wait.
+async fn await_handshakes(handshakes: &Handshakes, count: usize) {
+    while handshakes.sources.count() < count {
+        tokio::task::yield_now().await;
+    }
 }
 
 fn localhost() -> ServerName<'static> {
@@ -99,14 +106,9 @@ async fn stalled_handshakes_block_only_their_own_address() {
         mutes.push(mute);
     }
     let mut same = Box::pin(is_served(&handshakes, &listener, &client, None));
-    let comes = async {
-        while handshakes.sources.count() < 4 {
-            tokio::task::yield_now().await;
-        }
-    };
     tokio::select! {
         _ = same.as_mut() => panic!("the source has no permit left"),
-        () = comes => {}
+        () = await_handshakes(&handshakes, 4) => {}
     }
     let from = Some("10.0.0.1:9".parse().unwrap());
     let other = is_served(&handshakes, &listener, &client, from);
@@ -114,4 +116,45 @@ async fn stalled_handshakes_block_only_their_own_address() {
     // A disconnect frees a permit.
     drop(mutes.pop());
     assert!(timeout(Duration::from_secs(20), same).await.unwrap());
+}
+
+#[tokio::test]
+async fn new_client_overtakes_a_backlog() {
+    let parent = tempfile::tempdir().unwrap();
+    let (handshakes, client) = sides(&parent.path().join("tenure"), 2);
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let slot = handshakes.slots.acquire(Instant::now()).await;
+    let mut old = pin!(handshakes.slots.acquire(Instant::now().checked_sub(BACKLOG_AFTER).unwrap()));
+    assert!(old.as_mut().now_or_never().is_none());
+    let release = async {
+        await_handshakes(&handshakes, 1).await;
+        drop(slot);
+    };
+    let both = async { tokio::join!(is_served(&handshakes, &listener, &client, None), release).0 };
+    assert!(timeout(Duration::from_secs(20), both).await.unwrap());
+}
+
+#[tokio::test]
+async fn disconnected_client_leaves_the_queue() {
+    let parent = tempfile::tempdir().unwrap();
+    let (handshakes, client) = sides(&parent.path().join("tenure"), 2);
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let _slot = handshakes.slots.acquire(Instant::now()).await;
+    let (mute, stream, peer) = mute(&listener, &client).await;
+    let disconnect = async {
+        await_handshakes(&handshakes, 1).await;
+        drop(mute);
+    };
+    let both = async { tokio::join!(handshakes.shake(stream, peer), disconnect).0 };
+    assert!(timeout(Duration::from_secs(20), both).await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn key_exchange_is_measured() {
+    let parent = tempfile::tempdir().unwrap();
+    let (handshakes, client) = sides(&parent.path().join("tenure"), 2);
+    let handshakes = Handshakes { slots: Slots::new(usize::MAX), ..handshakes };
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    assert!(is_served(&handshakes, &listener, &client, None).await);
+    assert!(handshakes.slots.count() < usize::MAX);
 }
