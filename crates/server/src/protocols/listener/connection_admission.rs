@@ -1,7 +1,7 @@
 //! Admission of new connections: the connection limit, accept pacing and TCP keepalive.
 //!
 //! ```text
-//!   listen backlog ─▶ permit ─▶ pacing ─▶ socket options ─▶ TLS handshake (64 at a time) ─▶ HTTP
+//!   listen backlog ─▶ permit ─▶ pacing ─▶ socket options ─▶ TLS handshake (up to 64) ─▶ HTTP
 //!                     │         └ under load: 500 per second
 //!                     └ none left: rejected
 //! ```

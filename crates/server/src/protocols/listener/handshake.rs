@@ -11,7 +11,7 @@
 //! A handshake needs a *slot* to start its key exchange, which limits the server's cryptographic
 //! work. A slow client loses its slot after 50 ms and continues its handshake without it. A member
 //! that is short of CPU time has fewer [`slots`], and a long [`queue`] serves its newest connections
-//! first. `docs/reference/operating.md` has the effect of abandoned handshakes.
+//! first. `docs/reference/operating.md` describes the effect of abandoned handshakes.
 
 mod queue;
 mod slots;
@@ -158,6 +158,7 @@ impl Handshakes {
             log_failure(peer, &error);
             return None;
         }
+        // This stage is logged if the client has disconnected before it could join a queue.
         *stage = Stage::Slot;
         let admitted = async {
             *stage = Stage::SourcePermit;
