@@ -167,7 +167,7 @@ pub(crate) struct Run {
     /// started. Requires root or user namespaces; sudo does not work in a user namespace.
     #[arg(help_heading = PROCESSES, long)]
     pub(super) pid_namespace: bool,
-    /// Say nothing about a skipped job, or about a wait in the queue.
+    /// Say nothing about a job that is done or paused, or about a wait in the queue.
     #[arg(help_heading = OUTPUT, short, long)]
     pub(super) quiet: bool,
     /// Print a JSON report as the last line of stdout, after the command's output.

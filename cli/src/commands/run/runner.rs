@@ -134,7 +134,8 @@ impl Runner<'_> {
             match declined.verdict.as_str() {
                 "wait" => self.pause(&declined),
                 "paused" | "too_late" if last_failure.is_none() => {
-                    if !self.args.quiet {
+                    // With a wrong --zone, every start is too late, and the job never runs.
+                    if !self.args.quiet || declined.verdict == "too_late" {
                         say(escaped(&declined.message));
                     }
                     break self.conclude(result, report);

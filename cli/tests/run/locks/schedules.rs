@@ -226,6 +226,8 @@ fn late_or_paused_run_does_not_start() {
         )
     };
     assert_eq!(verdict("--catch-up 1h --at-most-once job"), "too_late");
+    let quiet = daily.run(&node, "--catch-up 1h --quiet job", "true").ends_as("not_started", 0);
+    assert!(quiet.stderr.contains("the limit for catching up is 1h"), "{}", quiet.stderr);
     pause(true);
     assert_eq!(verdict("job"), "paused");
     assert_eq!(record(&node)["attempts"], json!([]));
