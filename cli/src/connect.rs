@@ -14,6 +14,7 @@ use tenure_client::{
     Unknown,
 };
 use tokio::runtime::Runtime;
+use tokio::time::{Instant, timeout_at};
 
 use crate::access_file;
 use crate::credentials::CredentialArgs;
@@ -26,7 +27,7 @@ pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
 
 /// The default advice after an unknown outcome.
 const UNKNOWN_REMEDY: &str = ". Retry it, or check with `tenure get`";
-/// The default timeout of a request, including the time to connect.
+/// The default timeout of the connect, and of each request.
 const PATIENCE_DEFAULT: &str = "5s";
 /// The download of a report fails if the member sends nothing for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -180,13 +181,17 @@ impl ClusterArgs {
 
     /// Opens a session.
     pub(crate) async fn connect(&self) -> Result<Session, Failure> {
-        self.connect_with(None).await
+        Ok(self.connect_with(None, self.patience).await?.0)
     }
 
-    /// Opens a session that reports the start and the end of each outage on stderr.
-    pub(crate) async fn connect_reporting_outages(&self) -> Result<Session, Failure> {
+    /// Opens a session that reports the start and the end of each outage on stderr. No retry
+    /// outlasts the command's `timeout`. Also returns the time that the failed attempts took.
+    pub(crate) async fn connect_reporting_outages(
+        &self,
+        timeout: Option<Duration>,
+    ) -> Result<(Session, Duration), Failure> {
         let state = AtomicU8::new(NEW);
-        self.connect_with(Some(Arc::new(move |event| match event {
+        let on_link: OnLink = Arc::new(move |event| match event {
             ConnectionEvent::Reached { endpoint } => {
                 if state.swap(CONNECTED, Ordering::Relaxed) == LOST {
                     say(format!("reconnected to {endpoint}"));
@@ -198,11 +203,15 @@ impl ClusterArgs {
                     say(format!("lost connection to {endpoint} ({}); retrying", escaped(cause)));
                 }
             }
-        })))
-        .await
+        });
+        self.connect_with(Some(on_link), self.patience.min(timeout.unwrap_or(Duration::MAX))).await
     }
 
-    async fn connect_with(&self, on_link: Option<OnLink>) -> Result<Session, Failure> {
+    async fn connect_with(
+        &self,
+        on_link: Option<OnLink>,
+        limit: Duration,
+    ) -> Result<(Session, Duration), Failure> {
         let options = Options {
             agent: Some(concat!("tenure/", env!("CARGO_PKG_VERSION")).to_owned()),
             deadline: self.patience,
@@ -218,9 +227,34 @@ impl ClusterArgs {
         }
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));
         let binding = ClusterBinding { on_foreign: Some(on_foreign), ..ClusterBinding::default() };
+        let (session, spent) = connect_with_retries(&options, &binding, limit).await?;
         // A command may exit before it can release a late grant.
-        Ok(Session::connect_in(options, binding).await?.without_direct_acquires())
+        Ok((session.without_direct_acquires(), spent))
     }
+}
+
+/// Connects, and tries again for up to `limit` while a member is silent: it may only be paused or
+/// busy. Fails at once if no endpoint has timed out, for example if all ports are closed. Also
+/// returns the time that the failed attempts took.
+async fn connect_with_retries(
+    options: &Options,
+    binding: &ClusterBinding,
+    limit: Duration,
+) -> Result<(Session, Duration), tenure_client::Error> {
+    let connect = || Session::connect_in(options.clone(), binding.clone());
+    let began = Instant::now();
+    let mut tried_at = began;
+    let mut result = connect().await;
+    while matches!(result, Err(tenure_client::Error::Unavailable(Unavailable::Unreachable(_))))
+        && tried_at.elapsed() >= options.connect_timeout
+        && began.elapsed() < limit
+    {
+        tried_at = Instant::now();
+        // At the limit, keep the previous error, which has a cause for each endpoint.
+        let Ok(next) = timeout_at(began + limit, connect()).await else { break };
+        result = next;
+    }
+    Ok((result?, tried_at - began))
 }
 
 fn warn_if_expiring(token: Option<&Bearer>) {

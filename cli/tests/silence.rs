@@ -1,9 +1,10 @@
 //! What commands do, and say, if members do not answer.
 
 use std::net::TcpListener;
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use support::{Process, Server, done};
+use support::{Process, Server, done, until, until_within};
 
 #[test]
 fn silent_endpoints_do_not_hide_a_member() {
@@ -18,6 +19,51 @@ fn silent_endpoints_do_not_hide_a_member() {
             scope.spawn(|| done(command));
         }
     });
+}
+
+#[test]
+fn command_outlasts_a_member_that_is_silent_at_first() {
+    let node = Server::start();
+    // This endpoint shows each round of connects.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    silent.set_nonblocking(true).unwrap();
+    let mut command = node.command(&["claim", "a", "--patience=60s"]);
+    command.env("TENURE_ENDPOINTS", format!("{},{}", silent.local_addr().unwrap(), node.address));
+    node.signal(Signal::SIGSTOP);
+    let mut claim = Process::spawn(command);
+    let mut connections = Vec::new();
+    until("the command connects again, or fails", || {
+        connections.extend(silent.accept());
+        connections.len() == 2 || claim.log().contains("error")
+    });
+    node.signal(Signal::SIGCONT);
+    assert!(claim.wait().success(), "{}", claim.log());
+}
+
+#[test]
+fn connect_ends_with_the_patience_or_the_timeout() {
+    let node = Server::start();
+    node.signal(Signal::SIGSTOP);
+    let lines = [
+        "get a --patience=2500ms",
+        "wait a --timeout=2500ms --patience=60s",
+        "acquire a --timeout=2500ms --patience=60s",
+        "run a --timeout=2500ms --patience=60s -- true",
+    ];
+    let commands = lines.map(|line| Process::spawn(node.command(&Vec::from_iter(line.split(' ')))));
+    for mut command in commands {
+        until_within(Duration::from_secs(40), "the command fails", || command.log().contains("error"));
+        assert_eq!(command.wait().code(), Some(3));
+        assert!(command.log().contains(&format!("{} (timed out", node.address)), "{}", command.log());
+    }
+}
+
+#[test]
+fn job_reports_a_silent_member_before_its_patience_ends() {
+    let node = Server::start();
+    node.signal(Signal::SIGSTOP);
+    let run = Process::spawn(node.command(&["run", "job", "--once-for=v1", "--patience=60s", "--", "true"]));
+    run.logged("waiting for the cluster", 1);
 }
 
 fn holder(node: &Server) -> Process {

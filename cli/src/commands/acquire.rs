@@ -61,7 +61,8 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     if args.timeout == Some(Duration::ZERO) && args.slots.is_none() {
         return send_claim(request, names, &args.cluster).await;
     }
-    let session = args.cluster.connect_reporting_outages().await?;
+    let (session, spent) = args.cluster.connect_reporting_outages(args.timeout).await?;
+    let timeout = args.timeout.map(|timeout| timeout.saturating_sub(spent));
     let holder = request.holder(&args.cluster, &session).await?;
     let identity = request.identity(&session, holder);
     // Without `--instance`, the session uses its own instance.
@@ -74,11 +75,11 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         seq: request.seq,
         ttl_ms: Some(millis(request.ttl)),
         value: request.value.clone(),
-        timeout_ms: args.timeout.map(millis),
+        timeout_ms: timeout.map(millis),
         standby: None,
         direct: None,
     };
-    let deadline = match args.timeout {
+    let deadline = match timeout {
         Some(Duration::ZERO) => args.cluster.patience,
         Some(timeout) => timeout + SLACK,
         None => NO_TIMEOUT,

@@ -43,12 +43,13 @@ pub(crate) fn wait(args: &Wait) -> Result<Exit, Failure> {
 }
 
 async fn until_free(args: &Wait) -> Result<Free, Failure> {
-    let session = args.cluster.connect_reporting_outages().await?;
-    if args.timeout == Some(Duration::ZERO) {
+    let (session, spent) = args.cluster.connect_reporting_outages(args.timeout).await?;
+    let timeout = args.timeout.map(|timeout| timeout.saturating_sub(spent));
+    if timeout == Some(Duration::ZERO) {
         return check_free(&session.get(&args.cluster.namespace, &args.name).await?);
     }
     let waiting = format!("waiting until {} is free", quoted(&args.name));
-    let free = session.wait(&args.cluster.namespace, &args.name, args.after, args.timeout);
+    let free = session.wait(&args.cluster.namespace, &args.name, args.after, timeout);
     let lease = (&session, args.cluster.namespace.as_str(), args.name.as_str());
     let watched = (&session, args.cluster.namespace.as_str(), std::slice::from_ref(&args.name));
     let (free, _) = wait_notice::with_notice(free, watched, None, |_| waiting).await;

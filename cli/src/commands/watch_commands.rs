@@ -81,7 +81,7 @@ pub(crate) fn watch(args: &Watch) -> Result<Exit, Failure> {
 }
 
 async fn follow(args: &Watch) -> Result<Exit, Failure> {
-    let session = args.cluster.connect_reporting_outages().await?;
+    let (session, _) = args.cluster.connect_reporting_outages(None).await?;
     let watch = api::wire::Watch {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),

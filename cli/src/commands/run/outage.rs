@@ -18,7 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// `timeout`. Also returns the time that the failed attempts took.
 pub(crate) async fn connect(args: &Run, timeout: Option<Duration>) -> Result<(Session, Duration), Failure> {
     if args.job_flag().is_none() {
-        return Ok((args.cluster.connect_reporting_outages().await?, Duration::ZERO));
+        return args.cluster.connect_reporting_outages(args.timeout).await;
     }
     let timeout = if is_given("--patience") && !args.repeat { Some(args.cluster.patience) } else { timeout };
     let (began, mut spent) = (Instant::now(), Duration::ZERO);
@@ -46,7 +46,8 @@ pub(crate) async fn connect(args: &Run, timeout: Option<Duration>) -> Result<(Se
 
 /// Connects, and checks that the cluster serves. A member also accepts sessions without a leader.
 async fn probe(args: &Run) -> Result<Session, Failure> {
-    let session = args.cluster.connect_reporting_outages().await?;
+    // The caller retries, and reports the outage.
+    let (session, _) = args.cluster.connect_reporting_outages(Some(Duration::ZERO)).await?;
     match session.get(&args.cluster.namespace, &args.names[0]).await {
         Err(error @ tenure_client::Error::Unavailable(_)) => Err(error.into()),
         // The job's own calls report a refusal.

@@ -168,5 +168,8 @@ async fn release(session: &Session, grant: &Grant, timeout: Duration) -> Result<
 
 /// Releases through a new session, because the original one was closed to stop its extends.
 async fn release_in_new_session(cluster: &ClusterArgs, grant: &Grant) -> Result<(), Failure> {
+    // A long `--patience` must not delay the exit, after which a supervisor restarts the command.
+    let mut cluster = cluster.clone();
+    cluster.patience = cluster.patience.min(TIMEOUT);
     release(&cluster.connect().await?, grant, TIMEOUT).await
 }
