@@ -185,26 +185,19 @@ impl ClusterArgs {
     }
 
     /// Opens a session that reports the start and the end of each outage on stderr. No retry
-    /// outlasts the command's `timeout`. Also returns the time that the failed attempts took.
+    /// outlasts the command's `timeout`, unless that is zero, which only means not to wait for a held
+    /// lease. Also returns the time that the failed attempts took.
     pub(crate) async fn connect_reporting_outages(
         &self,
         timeout: Option<Duration>,
     ) -> Result<(Session, Duration), Failure> {
-        let state = AtomicU8::new(NEW);
-        let on_link: OnLink = Arc::new(move |event| match event {
-            ConnectionEvent::Reached { endpoint } => {
-                if state.swap(CONNECTED, Ordering::Relaxed) == LOST {
-                    say(format!("reconnected to {endpoint}"));
-                }
-            }
-            ConnectionEvent::Lost { endpoint, cause } => {
-                // A failed first connection is reported by the returned error.
-                if state.compare_exchange(CONNECTED, LOST, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
-                    say(format!("lost connection to {endpoint} ({}); retrying", escaped(cause)));
-                }
-            }
-        });
-        self.connect_with(Some(on_link), self.patience.min(timeout.unwrap_or(Duration::MAX))).await
+        let limit = timeout.filter(|timeout| !timeout.is_zero()).unwrap_or(Duration::MAX);
+        self.connect_with(Some(outage_reporter()), self.patience.min(limit)).await
+    }
+
+    /// Like [`Self::connect_reporting_outages`], but tries each endpoint only once.
+    pub(crate) async fn connect_once(&self) -> Result<Session, Failure> {
+        Ok(self.connect_with(Some(outage_reporter()), Duration::ZERO).await?.0)
     }
 
     async fn connect_with(
@@ -231,6 +224,23 @@ impl ClusterArgs {
         // A command may exit before it can release a late grant.
         Ok((session.without_direct_acquires(), spent))
     }
+}
+
+fn outage_reporter() -> OnLink {
+    let state = AtomicU8::new(NEW);
+    Arc::new(move |event| match event {
+        ConnectionEvent::Reached { endpoint } => {
+            if state.swap(CONNECTED, Ordering::Relaxed) == LOST {
+                say(format!("reconnected to {endpoint}"));
+            }
+        }
+        ConnectionEvent::Lost { endpoint, cause } => {
+            // A failed first connection is reported by the returned error.
+            if state.compare_exchange(CONNECTED, LOST, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+                say(format!("lost connection to {endpoint} ({}); retrying", escaped(cause)));
+            }
+        }
+    })
 }
 
 /// Connects, and tries again for up to `limit` while a member is silent: it may only be paused or

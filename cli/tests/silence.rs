@@ -21,23 +21,32 @@ fn silent_endpoints_do_not_hide_a_member() {
     });
 }
 
-#[test]
-fn command_outlasts_a_member_that_is_silent_at_first() {
+fn outlasts_a_member_that_is_silent_at_first(args: &[&str]) {
     let node = Server::start();
     // This endpoint shows each round of connects.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     silent.set_nonblocking(true).unwrap();
-    let mut command = node.command(&["claim", "a", "--patience=60s"]);
+    let mut command = node.command(args);
     command.env("TENURE_ENDPOINTS", format!("{},{}", silent.local_addr().unwrap(), node.address));
     node.signal(Signal::SIGSTOP);
-    let mut claim = Process::spawn(command);
+    let mut process = Process::spawn(command);
     let mut connections = Vec::new();
     until("the command connects again, or fails", || {
         connections.extend(silent.accept());
-        connections.len() == 2 || claim.log().contains("error")
+        connections.len() == 2 || process.log().contains("error")
     });
     node.signal(Signal::SIGCONT);
-    assert!(claim.wait().success(), "{}", claim.log());
+    assert!(process.wait().success(), "{}", process.log());
+}
+
+#[test]
+fn command_outlasts_a_member_that_is_silent_at_first() {
+    outlasts_a_member_that_is_silent_at_first(&["claim", "a", "--patience=60s"]);
+}
+
+#[test]
+fn timeout_of_zero_does_not_shorten_the_patience() {
+    outlasts_a_member_that_is_silent_at_first(&["run", "a", "--timeout=0", "--patience=60s", "--", "true"]);
 }
 
 #[test]
@@ -64,6 +73,27 @@ fn job_reports_a_silent_member_before_its_patience_ends() {
     node.signal(Signal::SIGSTOP);
     let run = Process::spawn(node.command(&["run", "job", "--once-for=v1", "--patience=60s", "--", "true"]));
     run.logged("waiting for the cluster", 1);
+}
+
+#[test]
+fn wait_for_a_silent_member_counts_towards_the_timeout() {
+    let node = Server::start();
+    let words = |line: &str| node.command(&Vec::from_iter(line.split(' ')));
+    for line in ["claim a --ttl=5m", "acquire pool --slots=1 --ttl=5m"] {
+        assert!(words(line).output().unwrap().status.success());
+    }
+    node.signal(Signal::SIGSTOP);
+    let mut runs = ["a", "a b", "pool --slots=1"]
+        .map(|leases| Process::spawn(words(&format!("run {leases} --timeout=25s --patience=60s -- true"))));
+    std::thread::sleep(Duration::from_secs(15));
+    node.signal(Signal::SIGCONT);
+    // 10 s are left. A timeout that started only now would take 25 s.
+    until_within(Duration::from_secs(22), "the runs time out", || {
+        runs.iter().all(|run| run.log().contains("within --timeout"))
+    });
+    for run in &mut runs {
+        assert_eq!(run.wait().code(), Some(1), "{}", run.log());
+    }
 }
 
 fn holder(node: &Server) -> Process {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{LeaseSet, Once, Session};
+use tenure_client::{Acquire, LeaseSet, Once, Session};
 
 use super::args::Run;
 use super::held::Held;
@@ -98,6 +98,11 @@ impl Request<'_> {
         }
     }
 
+    /// What the outage has left of `--timeout`.
+    fn timeout(&self) -> Option<Duration> {
+        self.args.timeout.map(|timeout| timeout.saturating_sub(self.outage))
+    }
+
     async fn acquire(&self) -> Result<Acquisition, Failure> {
         match self.names {
             [] => Ok(Acquisition::Held(Held::Leases(Vec::new()))),
@@ -108,7 +113,7 @@ impl Request<'_> {
 
     async fn acquire_one(&self, name: &str) -> Result<Acquisition, Failure> {
         let Request { args, session, holder, .. } = *self;
-        let acquire = args.acquire(name, holder);
+        let acquire = Acquire { timeout: self.timeout(), ..args.acquire(name, holder) };
         let guard = match (self.job, args.slots) {
             (Some(job), _) => {
                 return Ok(match job.wait(args, session, acquire, self.outage).await? {
@@ -118,7 +123,7 @@ impl Request<'_> {
                 });
             }
             (None, Some(slots)) => session.hold_slot(acquire, slots).await?,
-            (None, None) if args.timeout == Some(Duration::ZERO) => session.try_hold(acquire).await?,
+            (None, None) if acquire.timeout == Some(Duration::ZERO) => session.try_hold(acquire).await?,
             (None, None) if args.standby => session.hold_as_standby(acquire).await?,
             (None, None) => session.hold(acquire).await?,
         };
@@ -130,7 +135,7 @@ impl Request<'_> {
             .namespace(&self.args.cluster.namespace)
             .ttl(self.args.ttl)
             .value(self.args.value.clone())
-            .timeout(self.args.timeout);
+            .timeout(self.timeout());
         match self.session.hold_all(leases).await {
             Ok(guards) => Ok(Acquisition::Held(Held::Leases(guards.into_iter().collect()))),
             Err(failure) => Err(Failure { lease: failure.name, ..failure.error.into() }),

@@ -47,7 +47,7 @@ pub(crate) async fn connect(args: &Run, timeout: Option<Duration>) -> Result<(Se
 /// Connects, and checks that the cluster serves. A member also accepts sessions without a leader.
 async fn probe(args: &Run) -> Result<Session, Failure> {
     // The caller retries, and reports the outage.
-    let (session, _) = args.cluster.connect_reporting_outages(Some(Duration::ZERO)).await?;
+    let session = args.cluster.connect_once().await?;
     match session.get(&args.cluster.namespace, &args.names[0]).await {
         Err(error @ tenure_client::Error::Unavailable(_)) => Err(error.into()),
         // The job's own calls report a refusal.
