@@ -277,7 +277,7 @@ impl Session {
 
 impl Protocol for Session {
     const MESSAGE_BYTES_MAX: usize = lease::FRAME_BYTES_MAX;
-    const GO_AWAY_REASON: &str = "going: see the preceding push";
+    const GO_AWAY_REASON: &str = "the member has asked this client to reconnect";
 
     fn socket(&mut self) -> &mut Socket {
         &mut self.socket
