@@ -184,9 +184,9 @@ impl ClusterArgs {
         Ok(self.connect_with(None, self.patience).await?.0)
     }
 
-    /// Opens a session that reports the start and the end of each outage on stderr. No retry
-    /// outlasts the command's `timeout`, unless that is zero, which only means not to wait for a held
-    /// lease. Also returns the time that the failed attempts took.
+    /// Opens a session that reports the start and the end of each outage on stderr. The command's
+    /// `timeout` limits the retries of a silent member, unless it is zero, which only means not to
+    /// wait for a held lease. Also returns the time that those failed attempts took.
     pub(crate) async fn connect_reporting_outages(
         &self,
         timeout: Option<Duration>,
