@@ -104,6 +104,12 @@ class Tokens(ClusterCase):
         self.service = Service(self.cluster, replicas)
         with reporting(lambda: [replicas.output(), self.cluster.logs()]):
             self.leader = self.service.settle()
+            # `rotate_token` compares `waited_ms` with real time. It follows the lease clock, which
+            # stands still during the grace of the cluster's new leader.
+            replicas.wait(
+                "a second in the queue",
+                lambda: all(waiter["waited_ms"] > 1_000 for waiter in self.service.waiters()),
+            )
             for _ in range(ROTATIONS - 1):
                 self.rotate_token(PERIOD_SECONDS)
             # This token must outlast a restart of the API server.
