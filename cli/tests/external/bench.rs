@@ -1,7 +1,7 @@
 //! The output of `tenure bench`, on temporary and on existing servers. Speed is not tested.
 
 use serde_json::{Value, json};
-use support::{Database, Server, binary, tenure};
+use support::{Database, Server, binary, done, program, tenure};
 
 /// Runs a benchmark, and returns its text and JSON output.
 fn measured(args: &[&str]) -> (String, Value) {
@@ -64,6 +64,17 @@ fn failover_loses_no_lease() {
         "{text}"
     );
     assert_are_times(&report, &["gap_ms", "new_leader_ms"]);
+    assert_eq!(report["results"]["tenure"]["lost"], 0, "{report}");
+}
+
+#[test]
+fn failover_loses_no_lease_on_a_slow_disk() {
+    // A session cannot extend its 100 leases one by one within their ttl.
+    let slow_syncs = ["--trace=fdatasync", "--inject=fdatasync:delay_enter=100ms"];
+    let mut strace = program("strace");
+    strace.args(["--follow-forks", "--seccomp-bpf", "--output=/dev/null"]).args(slow_syncs);
+    strace.args([binary(), "bench", "failover", "--leases", "200", "--runs", "2", "--json", "-"]);
+    let report: Value = serde_json::from_str(&done(strace)).expect("JSON on stdout");
     assert_eq!(report["results"]["tenure"]["lost"], 0, "{report}");
 }
 

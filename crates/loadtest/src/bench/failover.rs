@@ -12,6 +12,9 @@
 //! the longest time that any session went without a response. It includes the lost connection, the
 //! election, the new leader's first entries and the pause between two extends.
 //!
+//! On a slow disk, one round of extends can outlast the ttl, and the benchmark itself would lose
+//! leases. So a lease that has used half of its ttl is extended before its turn.
+//!
 //! `new_leader_ms` runs from the kill until a member reports that it leads and is ready.
 //!
 //! One more lease is never extended, and reaches its deadline while there is no leader. `late_ms`
@@ -34,6 +37,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum, value_parser};
+use futures_util::future::join_all;
 use serde::Serialize;
 use tenure_client::{Claim, Error, Grant, Options, Session, Step};
 use tokio::task::JoinHandle;
@@ -358,16 +362,25 @@ impl Extender {
 }
 
 async fn extend_in_turn(session: Session, grants: Vec<Grant>, state: Arc<ExtenderState>) {
-    for grant in grants.iter().cycle() {
+    let mut turns = grants.iter().cycle().peekable();
+    while let Some(next) = turns.next() {
+        let mut extends = vec![session.extend(next, TTL)];
+        while extends.len() < grants.len()
+            && let Some(urgent) = turns.next_if(|grant| grant.remaining() < TTL / 2)
+        {
+            extends.push(session.extend(urgent, TTL));
+        }
         let sent = Instant::now();
-        match session.extend(grant, TTL).await {
-            Ok(_) => state.progress().record(sent, Instant::now()),
-            Err(Error::Refused(_)) => {
-                state.progress().is_over = true;
-                return;
+        for result in join_all(extends).await {
+            match result {
+                Ok(_) => state.progress().record(sent, Instant::now()),
+                Err(Error::Refused(_)) => {
+                    state.progress().is_over = true;
+                    return;
+                }
+                // The next extend will show whether the lease is still held.
+                Err(Error::Unavailable(_) | Error::Unknown(_)) => {}
             }
-            // The next extend will show whether the lease is still held.
-            Err(Error::Unavailable(_) | Error::Unknown(_)) => {}
         }
         if state.stop.load(Ordering::Acquire) {
             return;
