@@ -69,7 +69,8 @@ fn failover_loses_no_lease() {
 
 #[test]
 fn failover_loses_no_lease_on_a_slow_disk() {
-    // A session cannot extend its 100 leases one by one within their ttl.
+    // An extend also waits for the other session's sync. So a session cannot extend its 100 leases
+    // one by one within their ttl of 15 s.
     let slow_syncs = ["--trace=fdatasync", "--inject=fdatasync:delay_enter=100ms"];
     let mut strace = program("strace");
     strace.args(["--follow-forks", "--seccomp-bpf", "--output=/dev/null"]).args(slow_syncs);

@@ -336,17 +336,18 @@ impl Fleet {
     async fn lost(self) -> Result<u64, RunError> {
         let mut lost = 0;
         for extender in self.extenders {
-            extender.state.stop.store(true, Ordering::Release);
-            let ended = timeout(TIMEOUT, extender.task).await;
-            ended
-                .map_err(|_| RunError::Broken("a session did not end".into()))?
-                .map_err(std::io::Error::from)?;
+            // The extends continue, because on a slow disk these reads can outlast the ttl.
             for grant in &extender.grants {
                 let lease = extender.session.get(grant.namespace(), grant.name()).await;
                 let held = lease.map_err(broken)?.held;
                 let is_lost = held.is_none_or(|held| held.token != grant.token()) || !grant.is_held();
                 lost += u64::from(is_lost);
             }
+            extender.state.stop.store(true, Ordering::Release);
+            let ended = timeout(TIMEOUT, extender.task).await;
+            ended
+                .map_err(|_| RunError::Broken("a session did not end".into()))?
+                .map_err(std::io::Error::from)?;
             extender.session.close().await;
         }
         Ok(lost)
@@ -364,27 +365,26 @@ impl Extender {
 async fn extend_in_turn(session: Session, grants: Vec<Grant>, state: Arc<ExtenderState>) {
     let mut turns = grants.iter().cycle().peekable();
     while let Some(next) = turns.next() {
-        let mut extends = vec![session.extend(next, TTL)];
+        let mut extends = vec![extend(&session, next, &state)];
         while extends.len() < grants.len()
             && let Some(urgent) = turns.next_if(|grant| grant.remaining() < TTL / 2)
         {
-            extends.push(session.extend(urgent, TTL));
+            extends.push(extend(&session, urgent, &state));
         }
-        let sent = Instant::now();
-        for result in join_all(extends).await {
-            match result {
-                Ok(_) => state.progress().record(sent, Instant::now()),
-                Err(Error::Refused(_)) => {
-                    state.progress().is_over = true;
-                    return;
-                }
-                // The next extend will show whether the lease is still held.
-                Err(Error::Unavailable(_) | Error::Unknown(_)) => {}
-            }
-        }
-        if state.stop.load(Ordering::Acquire) {
+        join_all(extends).await;
+        if state.progress().is_over || state.stop.load(Ordering::Acquire) {
             return;
         }
         sleep(PAUSE).await;
+    }
+}
+
+async fn extend(session: &Session, grant: &Grant, state: &ExtenderState) {
+    let sent = Instant::now();
+    match session.extend(grant, TTL).await {
+        Ok(_) => state.progress().record(sent, Instant::now()),
+        Err(Error::Refused(_)) => state.progress().is_over = true,
+        // The next extend will show whether the lease is still held.
+        Err(Error::Unavailable(_) | Error::Unknown(_)) => {}
     }
 }
