@@ -212,7 +212,9 @@ def test_tokens(stack: contextlib.ExitStack) -> None:
     pair.check_one_primary()
     print("no second primary with a token of another namespace")
     pair.configure(node, "third")
-    node.stop()
+    # While Patroni waits for its store, it loses a SIGTERM that arrives in a callback of pyOpenSSL.
+    # It has not started PostgreSQL yet.
+    node.kill()
     node.start()
     pair.settle(pair.replica)
     print("return with a new token")
