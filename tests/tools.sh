@@ -85,7 +85,9 @@ install_tool() { # name, version
     install_from_conda "$PWD/target/tools/$1" "$1=$2"
   else
     echo "building $1; with micromamba (https://mamba.readthedocs.io), most tools are downloaded"
-    cargo install --locked --quiet --debug --root "target/tools/$1" "$1@=$2"
+    # cargo-semver-checks would optimize its dependencies even with --debug, which is slow.
+    cargo install --locked --quiet --debug --config 'profile.dev.package."*".opt-level=0' \
+      --root "target/tools/$1" "$1@=$2"
   fi
 }
 
