@@ -2,6 +2,9 @@
 
 Each file programs/RELEASE/*.txt has one request per line. The responses of that release follow it,
 indented by four spaces. Pushed frames follow the request that caused them.
+
+In a request, `$NOW` stands for the time in Unix milliseconds. The line `vary FIELD...` names fields
+that depend on it: until the next such line, only their types are compared.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import json
 import pathlib
+import time
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
@@ -25,21 +29,25 @@ PATIENCE = 15.0
 class Step:
     """A request, and the answers that were recorded with it."""
 
-    def __init__(self, request: str) -> None:
+    def __init__(self, request: str, varying: list[str]) -> None:
         self.request = request
+        self.varying = varying
         self.recorded: list[Any] = []
 
 
 def steps(text: str) -> Iterator[Step]:
     step = None
+    varying: list[str] = []
     for line in text.splitlines():
         if line.startswith(INDENT):
             assert step is not None, f"an answer without a request: {line}"
             step.recorded.append(json.loads(line))
+        elif line.partition(" ")[0] == "vary":
+            varying = line.split()[1:]
         elif line and not line.startswith("#"):
             if step is not None:
                 yield step
-            step = Step(line)
+            step = Step(line, varying)
     if step is not None:
         yield step
 
@@ -51,7 +59,8 @@ async def play(
     of frames."""
     socket: ClientConnection | None = None
     for step in steps(text):
-        verb, _, rest = step.request.partition(" ")
+        now_ms = time.time_ns() // 1_000_000
+        verb, _, rest = step.request.replace("$NOW", str(now_ms)).partition(" ")
         if verb in ("GET", "POST"):
             path, _, body = rest.partition(" ")
             status, answer = await asyncio.to_thread(

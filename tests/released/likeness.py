@@ -5,6 +5,7 @@ New fields are allowed. Times, versions and messages can change, so only their t
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Any
 
 VARYING = {
@@ -32,23 +33,26 @@ VARYING = {
 }
 
 
-def missing(recorded: Any, answer: Any, place: str = "answer") -> list[str]:
-    """Describes each part of `recorded` that is missing or different in `answer`."""
+def missing(
+    recorded: Any, answer: Any, varying: Collection[str] = (), place: str = "answer"
+) -> list[str]:
+    """Describes each part of `recorded` that is missing or different in `answer`.
+    `varying` adds to `VARYING`."""
     if isinstance(recorded, dict) and isinstance(answer, dict):
         found = []
         for name, value in recorded.items():
             if name not in answer:
                 found.append(f"{place}.{name} is missing")
-            elif name in VARYING:
+            elif name in VARYING or name in varying:
                 if type(value) is not type(answer[name]):
                     found.append(f"{place}.{name} was {value!r}, and is {answer[name]!r}")
             else:
-                found += missing(value, answer[name], f"{place}.{name}")
+                found += missing(value, answer[name], varying, f"{place}.{name}")
         return found
     if isinstance(recorded, list) and isinstance(answer, list) and len(recorded) == len(answer):
         return [
             words
             for index, (one, other) in enumerate(zip(recorded, answer, strict=True))
-            for words in missing(one, other, f"{place}[{index}]")
+            for words in missing(one, other, varying, f"{place}[{index}]")
         ]
     return [] if recorded == answer else [f"{place} was {recorded!r}, and is {answer!r}"]

@@ -12,6 +12,7 @@ import contextlib
 import json
 import pathlib
 import unittest
+from collections.abc import Collection
 from typing import Any
 
 from rig import (
@@ -47,8 +48,11 @@ class Released(unittest.TestCase):
         self.addCleanup(self.stack.close)
         self.folder = new_folder(self.stack)
 
-    def assert_says(self, recorded: Any, answer: Any, what: str) -> None:
-        self.assertEqual(missing(recorded, answer), [], f"{what}: {recorded}\nis now {answer}")
+    def assert_says(
+        self, recorded: Any, answer: Any, what: str, varying: Collection[str] = ()
+    ) -> None:
+        differences = missing(recorded, answer, varying)
+        self.assertEqual(differences, [], f"{what}: {recorded}\nis now {answer}")
 
     def unpack(self, archive: pathlib.Path) -> pathlib.Path:
         folder = self.folder / f"{archive.parent.name}-{archive.name}"
@@ -249,7 +253,7 @@ class Programs(Released):
     async def compare(self, member: Member, text: str) -> int:
         compared = 0
         async for step, received in play(member, text):
-            self.assert_says(step.recorded, received, step.request)
+            self.assert_says(step.recorded, received, step.request, step.varying)
             compared += len(step.recorded)
         return compared
 
