@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use support::{Server, folder_in_memory, until, until_within};
+use support::{Server, done, folder_in_memory, program, until, until_within};
 use tempfile::TempDir;
 
 /// A `tenure run` in a process of its own.
@@ -222,6 +222,17 @@ impl Drop for Journal {
 
 pub(crate) fn sh(script: &str) -> Vec<&str> {
     vec!["sh", "-c", script]
+}
+
+/// A `PATH` whose `sh` accepts `-o pipefail`, as that of Debian 13 does. It is a script in `folder`.
+pub(crate) fn path_with_pipefail_sh(folder: &Path) -> String {
+    let script = r#"#!/bin/sh
+        if [ "$1" = -o ]; then shift 2; fi
+        exec /bin/sh "$@""#;
+    // If this process wrote the file, another test's fork could hold it open, and its exec would fail.
+    let write = r#"echo "$0" > sh && chmod +x sh"#;
+    done(program("sh").args(["-c", write, script]).current_dir(folder));
+    format!("{}:{}", folder.display(), std::env::var("PATH").expect("a PATH"))
 }
 
 /// Starts two runs of a script: one holds the lease, and the other waits.

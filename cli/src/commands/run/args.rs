@@ -71,7 +71,7 @@ pub(crate) struct Run {
     pub(super) command: Vec<OsString>,
     /// Run this shell line, such as 'dump | gzip > db.gz', in place of a command after `--`. Its pipes
     /// and redirections then take effect only under the lease. A failure anywhere in a pipeline counts
-    /// (pipefail). The shell is sh, or bash if sh lacks that option.
+    /// (pipefail). The shell is $SHELL if that is bash; otherwise sh, or bash if sh lacks that option.
     #[arg(short = 'c', long = "command", value_name = "LINE", conflicts_with = "command", value_parser = parse::script())]
     pub(super) line: Option<String>,
     /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is

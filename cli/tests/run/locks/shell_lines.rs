@@ -1,6 +1,8 @@
 //! `tenure run -c`.
 
-use support::{Server, said};
+use support::{Server, done, program, said};
+
+use crate::common::runs::path_with_pipefail_sh;
 
 #[test]
 fn whole_line_runs_once_and_any_part_can_fail_it() {
@@ -12,6 +14,39 @@ fn whole_line_runs_once_and_any_part_can_fail_it() {
     assert_eq!(run("echo $TENURE_OCCURRENCE | cat > out"), Some(0));
     assert_eq!(run("true > out"), Some(0));
     assert_eq!(std::fs::read_to_string(folder.path().join("out")).unwrap(), "k\n");
+}
+
+#[test]
+fn line_runs_in_the_bash_that_shell_names() {
+    let node = Server::start();
+    let folder = tempfile::tempdir().unwrap();
+    let path = path_with_pipefail_sh(folder.path());
+    std::fs::write(folder.path().join("settings"), "CODE=7").unwrap();
+    let bash = folder.path().join("opt/bash");
+    done(program("sh").args(["-c", "mkdir opt && ln -s $(command -v bash) opt/"]).current_dir(&folder));
+    let run = |shell: &str, line: &str| {
+        let mut command = node.command(&["run", "--once-for", "k", "job", "-c", line]);
+        said(command.env("PATH", &path).env("SHELL", shell).current_dir(&folder))
+    };
+    for shell in [bash.to_str().unwrap(), "/nonexistent/bash"] {
+        let (code, stderr) = run(shell, "source ./settings && (exit $CODE) | cat &>> log");
+        assert_eq!((code, stderr.contains("warning")), (Some(7), false), "{shell}: {stderr}");
+    }
+    let print_shell = "echo $0 >&2; false";
+    assert!(run(bash.to_str().unwrap(), print_shell).1.contains("opt/bash\n"));
+    assert!(run("/bin/true", print_shell).1.contains("/bin/sh\n"));
+}
+
+#[test]
+fn redirection_that_sh_misreads_causes_a_warning() {
+    let node = Server::start();
+    let folder = tempfile::tempdir().unwrap();
+    let path = path_with_pipefail_sh(folder.path());
+    for line in ["false &>> log", "false >> log 2>&1"] {
+        let (code, stderr) =
+            said(node.command(&["run", "job", "-c", line]).env("PATH", &path).current_dir(&folder));
+        assert_eq!(stderr.contains("set SHELL"), code == Some(0), "{line}: {stderr}");
+    }
 }
 
 #[test]
