@@ -1,6 +1,7 @@
 //! `tenure run` against a real server. A command's process tree must be gone before the next
 //! holder's command starts, even if `tenure` fails.
 
+mod line_signals;
 mod locks;
 mod signals;
 mod systemd;

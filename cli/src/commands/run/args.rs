@@ -29,8 +29,8 @@ const PROCESSES: &str = "The command's processes";
 const OUTPUT: &str = "Output";
 const OLDER: &str = "Older job options";
 
-/// A job's default of `--wait-for-children`.
-const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
+/// The default of `--wait-for-children` for a job, and for a line of `-c` after a signal.
+const CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Acquire a lease and run a command while holding it.
 ///
@@ -72,6 +72,7 @@ pub(crate) struct Run {
     /// Run this shell line, such as 'dump | gzip > db.gz', in place of a command after `--`. Its pipes
     /// and redirections then take effect only under the lease. A failure anywhere in a pipeline counts
     /// (pipefail). The shell is $SHELL if that is bash; otherwise sh, or bash if sh lacks that option.
+    /// INT, TERM, HUP and QUIT reach each program of the line, which then has --wait-for-children to exit.
     #[arg(short = 'c', long = "command", value_name = "LINE", conflicts_with = "command", value_parser = parse::script())]
     pub(super) line: Option<String>,
     /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is
@@ -159,7 +160,7 @@ pub(crate) struct Run {
     pub(super) health_every: Option<Duration>,
     /// After the command exits, keep the lease and wait this long for its descendants, except those
     /// that have left its session. If one is then killed, the run is reported as terminated
-    /// [default: 30s for a job; otherwise 0].
+    /// [default: 30s for a job, or after a signal to a line of -c; otherwise 0].
     #[arg(help_heading = PROCESSES, long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
     pub(super) wait_for_children: Option<Duration>,
     /// Run the command in its own PID namespace, so that the kernel kills its descendants even if
@@ -209,7 +210,12 @@ impl Run {
 
     /// How long to wait for the command's descendants after its exit.
     pub(super) fn children_timeout(&self) -> Duration {
-        self.wait_for_children.or(self.job_flag().map(|_| JOB_CHILDREN_TIMEOUT)).unwrap_or_default()
+        self.wait_for_children.or(self.job_flag().map(|_| CHILDREN_TIMEOUT)).unwrap_or_default()
+    }
+
+    /// How long the programs of a line may clean up after a signal has ended its shell.
+    pub(super) fn cleanup_timeout(&self) -> Duration {
+        self.wait_for_children.unwrap_or(CHILDREN_TIMEOUT)
     }
 
     /// The flag that makes this run a job, and the name of its value.

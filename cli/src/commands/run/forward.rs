@@ -18,7 +18,7 @@ use tenure_client::Instant;
 
 /// How long to wait for the same signal to reach the guardian. A service manager signals processes
 /// one at a time.
-const LATER: Duration = Duration::from_millis(100);
+pub(crate) const LATER: Duration = Duration::from_millis(100);
 
 /// How long the guardian remembers a signal that it received. On a busy machine, `tenure` can be
 /// slow to report the same signal.

@@ -18,6 +18,7 @@
 //! dies, both the [reaper](super::reaper) and `tenure` kill the process tree. If the reaper dies,
 //! the guardian adopts its children.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -32,15 +33,15 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 use nix::unistd::{Pid, getpgid, getppid};
-use rustix::io::Errno;
-use rustix::process::{WaitOptions, wait};
 use tenure_client::{Clock, HolderClock, Instant};
 
-use super::forward::Forwarder;
+use super::drain::{Drain, DrainEnd, DrainKind};
+use super::forward::{Forwarder, LATER};
 use super::kill_times::Belief;
+use super::line_signals::{LineRoot, LineSignals};
 use super::reaper::{ProgramExit, ReaperHandle};
 use super::signals::{FORWARDED, TERMINATING};
-use super::tree::{ProcessId, Tree, has_descendant, has_descendant_in_session};
+use super::tree::{ProcessId, Tree, has_descendant_in_session, reap_children};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
 use crate::output::say;
@@ -79,15 +80,9 @@ struct Guardian {
     /// See [`Program::drains`].
     drains: bool,
     drain: Option<Drain>,
+    /// `None` unless the command is a line of `-c`.
+    shell_line: Option<LineSignals>,
     phase: Phase,
-}
-
-/// A command that has exited, while descendants in its session continue.
-struct Drain {
-    /// The ancestor of those descendants. A health check has another reaper.
-    handle: ReaperHandle,
-    /// The pid that the command had. It may have started a session of its own.
-    command: i32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,6 +146,7 @@ impl Guardian {
             has_probed: false,
             drains: false,
             drain: None,
+            shell_line: None,
             phase: Phase::Waiting,
         };
         guardian.send(&Event::Ready(ProcessId::current()?));
@@ -171,7 +167,7 @@ impl Guardian {
         if !self.is_connected {
             self.end()?;
         }
-        self.forward();
+        self.forward()?;
         // Reap first: a reaper that has exited has already sent its program's exit code.
         let alone = reap_children()?;
         self.report_exits()?;
@@ -235,8 +231,9 @@ impl Guardian {
                 self.belief = Some(remaining.on(&self.clock)?);
                 self.send(&Event::Ack);
             }
+            Order::Line(text) => self.shell_line = Some(LineSignals::new(&text)),
             Order::Start(program) => self.start_command(program),
-            Order::Signal(number, recipients) => self.on_signal(number, recipients),
+            Order::Signal(number, recipients) => self.on_signal(number, recipients)?,
             Order::Probe(script) => self.start_probe(script),
             Order::End => self.end()?,
             Order::Kill => self.phase = Phase::Killing,
@@ -289,38 +286,62 @@ impl Guardian {
         }
     }
 
-    fn on_signal(&mut self, number: i32, recipients: Recipients) {
+    fn on_signal(&mut self, number: i32, recipients: Recipients) -> io::Result<()> {
         match recipients {
-            Recipients::Group if self.is_command_in_group() => {}
-            Recipients::Group | Recipients::Tenure => self.signal_command(number),
+            Recipients::Group if self.gets_broadcasts() => {}
+            Recipients::Group | Recipients::Tenure => self.signal_command(number)?,
             Recipients::Unknown => self.forwarder.hold(number, self.clock.now()),
         }
+        Ok(())
     }
 
     /// Forwards the pending signals that are due.
-    fn forward(&mut self) {
+    fn forward(&mut self) -> io::Result<()> {
         let now = self.clock.now();
         if self.forwarder.next().is_some_and(|due| now >= due) {
-            let is_in_group = self.is_command_in_group();
-            for signal in self.forwarder.due(now, is_in_group) {
-                self.signal_command(signal);
+            let gets_broadcasts = self.gets_broadcasts();
+            for signal in self.forwarder.due(now, gets_broadcasts) {
+                self.signal_command(signal)?;
             }
         }
+        Ok(())
     }
 
-    fn signal_command(&mut self, number: i32) {
-        let (Some(command), Ok(signal)) = (&self.command, Signal::try_from(number)) else { return };
-        match self.tree.first_child(command.reaper) {
-            Some(command) => _ = self.tree.signal_one(command, signal),
-            // The reaper has not started the command yet.
-            None => self.forwarder.hold(number, self.clock.now()),
+    fn signal_command(&mut self, number: i32) -> io::Result<()> {
+        let Ok(signal) = Signal::try_from(number) else { return Ok(()) };
+        let has_process = match (self.line_root(), &mut self.shell_line, &self.command) {
+            // The programs of a line that is ending have had their SIGTERM.
+            (Some(root), Some(line), _) if self.phase == Phase::Running => {
+                line.forward(&mut self.tree, root, signal)?
+            }
+            (_, _, Some(command)) => {
+                let command = self.tree.first_child(command.reaper);
+                command.map(|command| self.tree.signal_one(command, signal)).is_some()
+            }
+            _ => return Ok(()),
+        };
+        // The reaper has not started the command yet.
+        if !has_process {
+            self.forwarder.hold(number, self.clock.now());
         }
+        Ok(())
     }
 
-    /// Whether the command is still in the process group of `tenure` and the guardian.
-    fn is_command_in_group(&self) -> bool {
-        let command = self.command.as_ref().and_then(|command| self.tree.first_child(command.reaper));
-        command.is_some_and(|command| getpgid(Some(Pid::from_raw(command))) == getpgid(None))
+    /// Whether the command gets the signals to the process group of `tenure` and the guardian. A line
+    /// always does: see [`LineSignals::on_broadcast`].
+    fn gets_broadcasts(&self) -> bool {
+        let command = || self.command.as_ref().and_then(|command| self.tree.first_child(command.reaper));
+        self.shell_line.is_some()
+            || command().is_some_and(|command| getpgid(Some(Pid::from_raw(command))) == getpgid(None))
+    }
+
+    /// `None` unless the command runs or drains.
+    fn line_root(&self) -> Option<LineRoot> {
+        let handle = self.command.as_ref().or(self.drain.as_ref().map(|drain| &drain.handle))?;
+        Some(LineRoot {
+            reaper: handle.reaper.as_raw(),
+            exited_shell: self.drain.as_ref().map(|drain| drain.command),
+        })
     }
 
     /// Sends SIGTERM to the tree. Repeated calls do not postpone SIGKILL.
@@ -361,14 +382,17 @@ impl Guardian {
             handle.wait();
         }
         // The descendants of a command that was killed have no work to finish.
-        let may_drain = self.drains && self.phase == Phase::Running && i32::from(exit.code) <= SIGNALLED;
-        let drains = may_drain && has_descendant_in_session(handle.reaper.as_raw(), exit.pid)?;
+        let may_work = self.drains && i32::from(exit.code) <= SIGNALLED;
+        let may_drain = self.phase == Phase::Running && (may_work || self.shell_line.is_some());
+        let has_descendants = may_drain && has_descendant_in_session(handle.reaper.as_raw(), exit.pid)?;
         // A signal to the whole group may have caused the exit. Report the signal first. Otherwise
         // `tenure` might see the exit before the signal, and count an interrupted job as done.
         self.read_signals()?;
-        self.drain = self.command.take().filter(|_| drains).map(|handle| Drain { handle, command: exit.pid });
-        if drains {
-            self.send(&Event::Draining(exit.code));
+        let is_stopped = self.shell_line.as_ref().is_some_and(|line| line.is_stopped(exit.code));
+        if let Some(handle) = self.command.take().filter(|_| has_descendants && (is_stopped || may_work)) {
+            let kind = if is_stopped { DrainKind::Cleanup } else { DrainKind::Work };
+            self.drain = Some(Drain { kind, handle, command: exit.pid, started_at: self.clock.now() });
+            self.send(&if is_stopped { Event::CleaningUp(exit.code) } else { Event::Draining(exit.code) });
             return Ok(());
         }
         self.send(&Event::Exited(exit.code));
@@ -378,28 +402,21 @@ impl Guardian {
 
     /// Ends the drain once the command's session is empty.
     fn poll_drain(&mut self) -> io::Result<()> {
-        let Some(Drain { handle, command }) = self.drain.as_ref().filter(|_| self.phase == Phase::Running)
-        else {
-            return Ok(());
-        };
-        let reaper = handle.reaper.as_raw();
-        if has_descendant_in_session(reaper, *command)? {
-            return Ok(());
+        let Some(drain) = self.drain.as_ref().filter(|_| self.phase == Phase::Running) else { return Ok(()) };
+        // Wait for a signal that may be on its way to the orphans, so that they do not get two.
+        let is_settled = self.clock.now() >= drain.started_at.after(LATER) && self.forwarder.next().is_none();
+        if let Some(line) =
+            self.shell_line.as_mut().filter(|_| drain.kind == DrainKind::Cleanup && is_settled)
+        {
+            line.terminate_orphans(&mut self.tree, drain.handle.reaper.as_raw(), drain.command)?;
         }
-        let was_killed = match handle.has_killed_descendant() {
-            Some(was_killed) => was_killed,
-            // A daemon keeps the reaper alive. Otherwise it is about to reap its last child, and exit.
-            None if has_descendant(reaper)? => false,
-            None => return Ok(()),
-        };
-        // If the reaper was killed, we have adopted its descendants, and they are not done.
-        let has_orphans = self.tree.has_adopted()?;
+        let Some(end) = drain.poll(&self.tree)? else { return Ok(()) };
         // As at the command's exit, a signal to the whole group is reported first.
         self.read_signals()?;
-        if was_killed {
-            self.send(&Event::DescendantKilled);
-        } else if !has_orphans {
-            self.send(&Event::Drained);
+        match end {
+            DrainEnd::Finished => self.send(&Event::Drained),
+            DrainEnd::DescendantKilled => self.send(&Event::DescendantKilled),
+            DrainEnd::ReaperKilled => {}
         }
         self.drain = None;
         self.end()
@@ -441,27 +458,26 @@ impl Guardian {
     }
 
     fn read_signals(&mut self) -> io::Result<()> {
+        let mut received = BTreeSet::new();
         while let Some(info) = self.signals.read_signal()? {
             let number = info.ssi_signo.cast_signed();
+            received.insert(number);
             self.forwarder.witness(number, self.clock.now());
             let is_working = self.command.is_some() || self.drain.is_some();
             if is_working && TERMINATING.iter().any(|signal| *signal as i32 == number) {
                 self.send(&Event::Interrupted);
             }
         }
-        Ok(())
-    }
-}
-
-/// Reaps exited children, and returns true if no child remains. A subreaper without children has no
-/// descendants.
-fn reap_children() -> io::Result<bool> {
-    loop {
-        match wait(WaitOptions::NOHANG) {
-            Ok(Some(_)) | Err(Errno::INTR) => {}
-            Ok(None) => return Ok(false),
-            Err(Errno::CHILD) => return Ok(true),
-            Err(error) => return Err(error.into()),
+        for signal in FORWARDED.into_iter().filter(|signal| received.contains(&(*signal as i32))) {
+            // Each of these scans `/proc`, which must not delay a deadline.
+            let has_time = self.belief.is_some_and(|belief| self.clock.now() < belief.term_at());
+            if let (Some(root), Some(line)) = (self.line_root(), &mut self.shell_line)
+                && self.phase == Phase::Running
+                && has_time
+            {
+                line.on_broadcast(&mut self.tree, root, signal)?;
+            }
         }
+        Ok(())
     }
 }

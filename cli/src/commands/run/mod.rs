@@ -10,7 +10,7 @@
 //!      │                                                  revocation, signals, health, stop, systemd
 //!      │ socket: deadlines, start, signals, stop          wire
 //!      ▼
-//!   guardian ──── stops the tree before the deadline      guardian, kill_times, forward
+//!   guardian ──── stops the tree before the deadline      guardian, kill_times, forward, line_signals
 //!      ▼
 //!   reaper ────── kills the tree if the guardian dies     reaper
 //!      ▼
@@ -27,6 +27,7 @@
 //!
 //! A command can exit before its work is done, as `bash -c 'dump > >(xz >out)'` does. A job therefore
 //! *drains*: it keeps its leases, and waits a limited time for descendants in the command's session.
+//! A line of `-c` also drains after a signal, because its shell dies before its programs have cleaned up.
 //!
 //! Guarantees:
 //! * The tree is gone before `safe_until`. Without a successful extend, the tree gets SIGTERM when
@@ -58,6 +59,7 @@ mod held;
 mod job;
 mod kill_times;
 mod killed;
+mod line_signals;
 mod manual;
 mod nesting;
 mod outage;

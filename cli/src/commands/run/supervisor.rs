@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
 use super::args::Run;
-use super::drain::DrainTimer;
+use super::drain::{DrainKind, DrainTimer};
 use super::guardian_handle::GuardianHandle;
 use super::health::{HealthAction, HealthSchedule};
 use super::held::Held;
@@ -97,6 +97,9 @@ impl<'a> Supervisor<'a> {
     /// Runs the command until it exits or a lease ends, and then releases the leases.
     pub(crate) async fn run(mut self, program: Program) -> Result<Exit, Failure> {
         self.send_belief();
+        if let Some(line) = &self.args.line {
+            self.guardian.send(&Order::Line(line.clone()));
+        }
         self.guardian.send(&Order::Start(program));
         let is_empty = self.supervise().await;
         self.pauses.tick(self.session.now());
@@ -189,19 +192,27 @@ impl<'a> Supervisor<'a> {
                 self.set_reason(StopReason::NotExtended);
             }
             Event::Exited(code) => self.on_exit(code),
-            Event::Draining(code) => {
-                if self.why.is_none() && !self.report.interrupted {
-                    self.drain = Some(DrainTimer::new(self.args.children_timeout(), self.session.now()));
-                } else {
-                    self.guardian.send(&Order::End);
-                }
-                self.on_exit(code);
-            }
+            Event::Draining(code) => self.on_drain(DrainKind::Work, code),
+            Event::CleaningUp(code) => self.on_drain(DrainKind::Cleanup, code),
             Event::Drained => self.drain = None,
             Event::DescendantKilled => self.abandon_drain("a signal killed one of them"),
             Event::Probed(true) => self.health.on_success(),
             Event::Probed(false) => self.on_unhealthy("failed").await,
         }
+    }
+
+    fn on_drain(&mut self, kind: DrainKind, code: u8) {
+        let timeout = match kind {
+            DrainKind::Work if self.report.interrupted => Duration::ZERO,
+            DrainKind::Work => self.args.children_timeout(),
+            DrainKind::Cleanup => self.args.cleanup_timeout(),
+        };
+        if self.why.is_none() && !timeout.is_zero() {
+            self.drain = Some(DrainTimer::new(kind, timeout, self.session.now()));
+        } else {
+            self.guardian.send(&Order::End);
+        }
+        self.on_exit(code);
     }
 
     fn on_exit(&mut self, code: u8) {
@@ -237,6 +248,11 @@ impl<'a> Supervisor<'a> {
     }
 
     fn on_interruption(&mut self) {
+        // This may be the signal that began the cleanup: both `tenure` and the guardian report it.
+        if self.drain.as_ref().is_some_and(|drain| drain.kind == DrainKind::Cleanup) {
+            self.report.interrupted = true;
+            return;
+        }
         self.report.interrupted |= !self.is_ending();
         self.abandon_drain("a signal ended the wait");
     }

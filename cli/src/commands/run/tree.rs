@@ -51,16 +51,21 @@ pub(crate) fn is_descendant(pid: i32) -> bool {
 
 /// Whether a descendant of `root` lives in the caller's session, or in one that `leader` has started.
 pub(crate) fn has_descendant_in_session(root: i32, leader: i32) -> io::Result<bool> {
-    let own = stat(own_pid()).map(|stat| stat.session);
-    let is_in_session = |stat: &Stat| Some(stat.session) == own || stat.session == leader;
-    let scan = || Tree::new(root, BTreeMap::new()).living().map(|living| living.values().any(is_in_session));
+    let is_in_session = session_filter(leader);
+    let scan = || descendants(root).map(|living| living.values().any(&is_in_session));
     // One scan can miss a process whose parent is exiting.
     Ok(scan()? || scan()?)
 }
 
-/// Whether a descendant of `root` lives in any session.
-pub(crate) fn has_descendant(root: i32) -> io::Result<bool> {
-    Ok(!Tree::new(root, BTreeMap::new()).living()?.is_empty())
+/// Selects the processes in the caller's session, or in one that `leader` has started.
+pub(crate) fn session_filter(leader: i32) -> impl Fn(&Stat) -> bool {
+    let own = stat(own_pid()).map(|stat| stat.session);
+    move |stat| Some(stat.session) == own || stat.session == leader
+}
+
+/// The live descendants of `root` in any session, by pid.
+pub(crate) fn descendants(root: i32) -> io::Result<BTreeMap<i32, Stat>> {
+    Tree::new(root, BTreeMap::new()).living()
 }
 
 fn own_pid() -> i32 {
@@ -72,12 +77,16 @@ fn own_pid() -> i32 {
 pub(crate) struct Stat {
     pub(crate) name: String,
     pub(crate) parent: i32,
+    /// The process group, or 0 if its leader is outside of this PID namespace.
+    pub(crate) group: i32,
     /// The pid of the session's leader, or 0 if that is outside of this PID namespace.
     session: i32,
     /// The start time in clock ticks. Together with the pid, it identifies a process.
     pub(crate) start_time: u64,
     /// False for a zombie.
     pub(crate) is_alive: bool,
+    /// Whether it ignores SIGINT and SIGQUIT, as a process does that a shell has started with `&`.
+    pub(crate) is_background: bool,
 }
 
 /// The descendants of the process `root`. Children that existed before the tree was created are
@@ -88,6 +97,8 @@ pub(crate) struct Tree {
     preexisting: BTreeMap<i32, u64>,
     /// The pid and start time of each process that [`Tree::terminate`] has signalled.
     terminated: BTreeSet<(i32, u64)>,
+    /// The same for [`Tree::note_sigterm`].
+    noted: BTreeSet<(i32, u64)>,
     /// The processes that [`Tree::signal`] or [`Tree::terminate`] has ended, except guardians and reapers.
     pub(crate) killed: KillList,
 }
@@ -106,7 +117,13 @@ impl Tree {
     }
 
     fn new(root: i32, preexisting: BTreeMap<i32, u64>) -> Tree {
-        Tree { root, preexisting, terminated: BTreeSet::new(), killed: KillList::default() }
+        Tree {
+            root,
+            preexisting,
+            terminated: BTreeSet::new(),
+            noted: BTreeSet::new(),
+            killed: KillList::default(),
+        }
     }
 
     /// The live processes, by pid.
@@ -127,8 +144,15 @@ impl Tree {
         Ok(())
     }
 
-    fn signal_and_record(&mut self, pid: i32, stat: &Stat, signal: Signal) -> bool {
-        let is_sent = self.signal_one(pid, signal);
+    /// Records that a process has got SIGTERM, so that [`Tree::terminate`] sends no second one.
+    pub(crate) fn note_sigterm(&mut self, pid: i32, stat: &Stat) {
+        self.noted.insert((pid, stat.start_time));
+    }
+
+    /// Signals a process, and lists it in [`Tree::killed`]. Returns whether it has got the signal.
+    pub(crate) fn signal_and_record(&mut self, pid: i32, stat: &Stat, signal: Signal) -> bool {
+        let has_got_it = signal == Signal::SIGTERM && self.noted.contains(&(pid, stat.start_time));
+        let is_sent = has_got_it || self.signal_one(pid, signal);
         if stat.name != super::GUARD_NAME {
             self.killed.record(pid, &stat.name, signal);
         }
@@ -227,7 +251,7 @@ impl Tree {
 }
 
 /// Whether the chain of parents of `pid` leads to `root`.
-fn leads_to(pid: i32, root: i32, parent: impl Fn(i32) -> Option<i32>) -> bool {
+pub(crate) fn leads_to(pid: i32, root: i32, parent: impl Fn(i32) -> Option<i32>) -> bool {
     let mut at = pid;
     // Reads of `/proc` are not atomic and may show a cycle, so stop at the maximum number of pids.
     for _ in 0..1 << 22 {
@@ -238,6 +262,19 @@ fn leads_to(pid: i32, root: i32, parent: impl Fn(i32) -> Option<i32>) -> bool {
         }
     }
     false
+}
+
+/// Reaps exited children, and returns true if no child remains. A subreaper without children has no
+/// descendants.
+pub(crate) fn reap_children() -> io::Result<bool> {
+    loop {
+        match wait(WaitOptions::NOHANG) {
+            Ok(Some(_)) | Err(Errno::INTR) => {}
+            Ok(None) => return Ok(false),
+            Err(Errno::CHILD) => return Ok(true),
+            Err(error) => return Err(error.into()),
+        }
+    }
 }
 
 /// Whether the calling process has no child, not even a zombie. It then has no descendant either.
@@ -270,18 +307,24 @@ fn stat(pid: i32) -> Option<Stat> {
     parse(&String::from_utf8_lossy(&bytes))
 }
 
-/// Parses `PID (NAME) STATE PARENT GROUP SESSION …`. Field 20 is the thread count, and field 22 the
-/// start time. The name can contain any character, including `)`.
+/// Parses `PID (NAME) STATE PARENT GROUP SESSION …`. Field 20 is the thread count, field 22 the start
+/// time, and field 33 the mask of ignored signals. The name can contain any character, including `)`.
 fn parse(line: &str) -> Option<Stat> {
     let (name, rest) = line.split_once('(')?.1.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
     let ended = matches!(*fields.first()?, "Z" | "X");
     let parent = fields.get(1)?.parse().ok()?;
+    let group = fields.get(2)?.parse().ok()?;
     let session = fields.get(3)?.parse().ok()?;
     // The main thread can be a zombie while other threads still run.
     let threads: u32 = fields.get(17)?.parse().ok()?;
     let start_time = fields.get(19)?.parse().ok()?;
-    Some(Stat { name: name.to_owned(), parent, session, start_time, is_alive: !ended || threads > 1 })
+    let is_alive = !ended || threads > 1;
+    // A process must never escape a scan because this field is unreadable.
+    let ignored: u64 = fields.get(30).and_then(|mask| mask.parse().ok()).unwrap_or_default();
+    let ignores = |signal: Signal| ignored & (1 << (signal as i32 - 1)) != 0;
+    let is_background = ignores(Signal::SIGINT) && ignores(Signal::SIGQUIT);
+    Some(Stat { name: name.to_owned(), parent, group, session, start_time, is_alive, is_background })
 }
 
 #[cfg(test)]
@@ -299,7 +342,15 @@ mod tests {
         for name in ["sh", "a b", ") Z 1 (", "", "((("] {
             assert_eq!(
                 parse(&line(name, "S", 1)),
-                Some(Stat { name: name.to_owned(), parent: 7, session: 6, start_time: 99, is_alive: true }),
+                Some(Stat {
+                    name: name.to_owned(),
+                    parent: 7,
+                    group: 41,
+                    session: 6,
+                    start_time: 99,
+                    is_alive: true,
+                    is_background: false
+                }),
                 "{name}"
             );
         }

@@ -29,6 +29,8 @@ use super::tree::ProcessId;
 pub(crate) enum Order {
     /// A new deadline. The guardian acknowledges it.
     Deadline(RemainingTime),
+    /// Precedes `Start` if the command is a shell that runs this line of `-c`.
+    Line(String),
     /// Start the command.
     Start(Program),
     /// Forward this signal, unless the command has already received it.
@@ -91,6 +93,8 @@ pub(crate) enum Event {
     Exited(u8),
     /// Replaces `Exited` if descendants in the command's session continue. `tenure` limits the wait.
     Draining(u8),
+    /// Replaces `Draining` if a signal has stopped a line of `-c`.
+    CleaningUp(u8),
     /// Those descendants have exited by themselves.
     Drained,
     /// Replaces `Drained` if a signal from elsewhere has killed one of them.
