@@ -8,6 +8,8 @@ use support::{Server, binary};
 
 #[path = "../../tests/released/programs/11062400/rust/src/program.rs"]
 mod release_11062400;
+#[path = "../../tests/released/programs/386727de/rust/src/program.rs"]
+mod release_386727de;
 #[path = "../../tests/released/programs/43a86c7/rust/src/program.rs"]
 mod release_43a86c7;
 #[path = "../../tests/released/programs/80e8b9d/rust/src/lib.rs"]
@@ -18,6 +20,15 @@ mod release_ead7e687;
 /// Compiles only while the released structs and enums keep their fields and variants.
 #[path = "../../tests/released/programs/ead7e687/types"]
 mod types_ead7e687 {
+    mod api;
+    mod clock;
+    mod input;
+    mod lease;
+    mod tenure_client;
+}
+
+#[path = "../../tests/released/programs/386727de/types"]
+mod types_386727de {
     mod api;
     mod clock;
     mod input;
@@ -55,6 +66,15 @@ tests! {
 tests! {
     release_ead7e687: schedules_catch_up_and_shut_down, timed_out_jobs_run_again, failed_work_ends_lead,
     kit_attaches_to_a_shared_server
+}
+
+tests! {
+    release_386727de: failed_leaders_campaign_again, pause_withdraws_a_request
+}
+
+#[tokio::test]
+async fn fired_jobs_are_retried() {
+    release_386727de::fired_jobs_are_retried(binary()).await;
 }
 
 #[tokio::test]
