@@ -96,7 +96,7 @@ part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tab
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'
 part released "$clients postgresql" 'tests/pytest tests/released -m "not slow"'
-part packages python3-venv 'package_crates --no-verify; tests/pytest tests/released -m slow'
+part packages "$py $java" 'package_crates --no-verify; tests/pytest tests/released -m slow'
 part etcd "$etcd" 'tests/pytest tests/system/etcd -m "not slow"'
 part differential "$etcd" 'tests/pytest tests/system/etcd/{differential,limits}'
 part programs "$programs" 'tests/pytest tests/system/etcd/programs'

@@ -1,4 +1,4 @@
-"""Runs the Python, Go and Node.js programs of each release against this version's server.
+"""Runs the Python, Go, Node.js and Java programs of each release against this version's server.
 
 Each program runs with this version's client, which shows that its API is unchanged. It also runs
 with the release's own client, which shows that the server still serves deployed programs.
@@ -21,6 +21,7 @@ from rig import (
     new_folder,
     run,
 )
+from rig.builds import JVM_OPTIONS
 
 from .exchanges import PROGRAMS
 from .member import start_member
@@ -37,6 +38,7 @@ GO = {
     "GOWORK": "off",
     "PATH": f"{ROOT}/target/go/toolchain/bin:{os.environ['PATH']}",
 }
+MAVEN_DEPENDENCY = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 
 
 def extract(commit: str, path: str, folder: pathlib.Path) -> pathlib.Path:
@@ -60,6 +62,23 @@ def install_node_client(client: pathlib.Path, project: pathlib.Path) -> pathlib.
     (project / "node_modules/@types").symlink_to(MODULES / "@types")
     run(MODULES / ".bin/tsc", "--noCheck", cwd=package)
     return package
+
+
+def build_jars(client: pathlib.Path) -> list[str]:
+    """Builds the Java client and the starter, and returns their jars in that order."""
+    run(client / "run", "build", "clients/java/starter", env=PROXIES)
+    return [
+        f"{client}/client/target/build/tenure-client.jar",
+        f"{client}/starter/target/build/tenure-spring-boot-starter.jar",
+    ]
+
+
+def run_dependency_plugin(goal: str, *flags: str, cwd: pathlib.Path) -> None:
+    # Maven does not protect its downloads from a second Maven. clients/java/run has the same lock.
+    lock = ROOT / "target/java/lock"
+    lock.parent.mkdir(parents=True, exist_ok=True)
+    command = ["mvn", "--batch-mode", "--quiet", f"{MAVEN_DEPENDENCY}:{goal}", *flags]
+    run("flock", lock, *command, cwd=cwd, env=PROXIES | {"MAVEN_OPTS": " ".join(JVM_OPTIONS)})
 
 
 class CurrentClients(unittest.TestCase):
@@ -145,3 +164,32 @@ class CurrentClientsEad7e687(CurrentClients):
 
 class ReleasedClientsEad7e687(ReleasedClients):
     release = "ead7e687"
+
+
+class CurrentClients386727de(CurrentClients):
+    """The first release with Java. The classes of later releases inherit these tests."""
+
+    release = "386727de"
+
+    def assert_java_passes(self, project: pathlib.Path, main: str, libraries: list[str]) -> None:
+        class_path = ["-cp", ":".join([str(project), *libraries])]
+        options = [f"-J{option}" for option in JVM_OPTIONS]
+        run("javac", *options, *class_path, "-proc:none", "-d", project, project / "Program.java")
+        self.assert_passes("java", *JVM_OPTIONS, *class_path, "-ea", main)
+
+    def test_java(self) -> None:
+        project = shutil.copytree(self.programs / "java", self.folder / "java")
+        client, _ = build_jars(self.client("java"))
+        self.assert_java_passes(project, "Program", [client])
+
+    @pytest.mark.slow
+    def test_spring(self) -> None:
+        project = shutil.copytree(self.programs / "spring", self.folder / "spring")
+        jars = build_jars(self.client("java"))
+        run_dependency_plugin("build-classpath", "-Dmdep.outputFile=libraries", cwd=project)
+        libraries = (project / "libraries").read_text()
+        self.assert_java_passes(project, "example.Program", [*jars, libraries])
+
+
+class ReleasedClients386727de(ReleasedClients, CurrentClients386727de):
+    release = "386727de"
