@@ -72,7 +72,7 @@ part builds build 'build_optimized; tests/released/upgrade --only-build'
 part source 'curl python3-venv root:iproute2' 'tests/pytest tests/system/source'
 # It misses re-exported types, so it checks each crate.
 part semver cargo-semver-checks \
-  'cargo semver-checks --baseline-rev ead7e687 --release-type minor --package=tenure-{lease,api,input,clock,client}'
+  'cargo semver-checks --baseline-rev 386727de --release-type minor --package=tenure-{lease,api,input,clock,client}'
 part fuzz g++ tests/fuzz/run
 part planted cargo-nextest 'build_simulations; target/checked/leader_sim --planted; target/checked/cluster_sim --planted'
 # A seed that fails is printed: add it to tests/sim/regressions.

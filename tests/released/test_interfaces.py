@@ -1,4 +1,4 @@
-"""Compares the interfaces of the Python, Go and Node.js clients with those of the last release.
+"""Compares the interfaces of the Python, Go, Node.js and Java clients with the last release.
 
 The released programs notice a change only in the calls that they make. For Rust, see rust_types.py.
 """
@@ -6,17 +6,20 @@ The released programs notice a change only in the calls that they make. For Rust
 from __future__ import annotations
 
 import collections
+import json
 import pathlib
+import zipfile
 
 import griffe
 import pytest
 from rig import PROXIES, ROOT, run
 
-from .test_clients import GO, extract, install_node_client
+from .test_clients import GO, build_jars, extract, install_node_client, run_dependency_plugin
 
-RELEASE = "ead7e687"
+RELEASE = "386727de"
 APIDIFF = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5"
 APIDIFF_NEEDS = "go1.26"
+JAPICMP = "com.github.siom79.japicmp:japicmp:0.23.1:jar:jar-with-dependencies"
 # The documented modules, and their documented names that are not in `__all__`.
 PYTHON_MODULES = {"tenure": ["open"], "tenure.sync": ["open"], "tenure.testing": ["tenure_server"]}
 
@@ -66,3 +69,26 @@ def test_node(tmp_path: pathlib.Path) -> None:
     assert "Client.close takes 0 arguments" in released
     breaks = released - current
     assert not breaks, "no longer true:\n" + "\n".join(breaks)
+
+
+def spring_properties(starter: str) -> set[tuple[str, str, object]]:
+    """The name, type and default of each property."""
+    with zipfile.ZipFile(starter) as jar:
+        metadata = json.loads(jar.read("META-INF/spring-configuration-metadata.json"))
+    return {(it["name"], it["type"], it.get("defaultValue")) for it in metadata["properties"]}
+
+
+def test_java(tmp_path: pathlib.Path) -> None:
+    released = build_jars(extract(RELEASE, "clients/java", tmp_path))
+    current = build_jars(ROOT / "clients/java")
+    run_dependency_plugin("copy", f"-Dartifact={JAPICMP}", "-DoutputDirectory=.", cwd=tmp_path)
+    [japicmp] = tmp_path.glob("japicmp-*.jar")
+    jars = ["--old", ";".join(released), "--new", ";".join(current)]
+    # The missing classes are those of Spring and JUnit.
+    scope = ["--exclude", "tenure.internal", "--ignore-missing-classes", "--only-incompatible"]
+    errors = ["--error-on-binary-incompatibility", "--error-on-source-incompatibility"]
+    run("java", "-jar", japicmp, *jars, *scope, *errors)
+
+    properties = spring_properties(released[1])
+    assert ("tenure.ttl", "java.time.Duration", "15s") in properties
+    assert not properties - spring_properties(current[1])
