@@ -5,8 +5,8 @@ use crate::job_records::{AttemptDetails, JobChange};
 use crate::keys::Txn;
 use crate::{
     Change, Claim, ClaimAll, END_COOLDOWN_SINCE, Entity, GrantNext, JOB_RECORDS_SINCE, JOBS_SINCE,
-    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, Reason, Report, RevokeWhen, Seq,
-    Successor, Time, Token, Ttl, Unused, Value,
+    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, RUN_REQUESTS_SINCE, Reason, Report,
+    RevokeWhen, Seq, Successor, Time, Token, Ttl, Unused, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply_batch`].
@@ -221,6 +221,9 @@ impl Command {
             Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
             Command::Report { report, .. } => report.since(),
             Command::ForgetJob { .. } => JOBS_SINCE,
+            Command::ChangeJob { change, .. } if matches!(**change, JobChange::Request { .. }) => {
+                RUN_REQUESTS_SINCE
+            }
             Command::ReportAttempt { .. } | Command::ChangeJob { .. } => JOB_RECORDS_SINCE,
             Command::Txn(_) => KEYS_SINCE,
             Command::EndCooldown { .. } => END_COOLDOWN_SINCE,

@@ -61,6 +61,8 @@
 //!            u8 = 2: pause     principal text
 //!            u8 = 3: resume
 //!            u8 = 4: run       occurrence text, scheduled u64 Unix ms, principal text
+//!            u8 = 5: request   the same, id: option text, again u8, number of earlier requests u64
+//!                              (from cluster version 13 on)
 //! outcome    u8: 0 succeeded, 1 failed, 2 terminated, 3 timed out, 4 wait timed out
 //! branch     count u32, count x compare; twice (success, failure): count u32, count x operation
 //! compare    key bytes, end bytes, relation u8 (0 =, 1 >, 2 <, 3 ≠), target u8, and its operand:

@@ -97,6 +97,9 @@ impl Table {
     /// the lease to `heir`, or else to the successor that a revoke named.
     pub(crate) fn end(&mut self, slot: Slot, why: EndReason, heir: Option<Successor>, step: &mut BatchState) {
         let (now, next, key) = (self.now, self.next_token, self.key(slot));
+        if why == EndReason::Expired {
+            self.note_expiry(slot, &key);
+        }
         let lease = self.lease(slot);
         let before = lease.last_end().map(|end| end.token);
         let cooldown = self.spaces.get(lease.space).settings.cooldown;

@@ -16,11 +16,11 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
 use crate::error::broken;
-use crate::job_records::{AttemptDetails, JobChange, JobRecord, RunRequest};
+use crate::job_records::{AttemptDetails, GrantEnd, JobChange, JobRecord, RunRequest};
 use crate::record::{Lease, Slot};
 use crate::{
     Attempt, Filter, Holder, JOB_ATTEMPTS_MAX, JOB_RECORDS_SINCE, JOBS_MAX, JOBS_RESERVE, Key,
-    NAMESPACES_MAX, Name, Namespace, Outcome, Refusal, Report, Resource, Table, Token,
+    NAMESPACES_MAX, Name, Namespace, Outcome, RUN_REQUESTS_SINCE, Refusal, Report, Resource, Table, Token,
 };
 
 /// The retained attempts of one job, and its record.
@@ -54,6 +54,7 @@ impl Job {
             record.follow_runner(&attempt.report, &details);
             record.count(attempt, true);
             record.details.insert(attempt.token, details);
+            record.grant_ends.insert(attempt.token, GrantEnd::Unknown);
         }
         Cow::Owned(record)
     }
@@ -63,8 +64,25 @@ impl Job {
         self.record.as_ref()?.request.as_ref()
     }
 
-    fn take_record(&mut self) -> Box<JobRecord> {
-        self.record.take().unwrap_or_else(|| Box::new(self.record().into_owned()))
+    fn take_record(&mut self, cluster_version: u32) -> Box<JobRecord> {
+        self.record.take().unwrap_or_else(|| {
+            let mut record = Box::new(self.record().into_owned());
+            if cluster_version < RUN_REQUESTS_SINCE {
+                record.grant_ends.clear();
+            }
+            record
+        })
+    }
+
+    pub(crate) fn record_mut(&mut self, cluster_version: u32) -> &mut JobRecord {
+        let record = self.take_record(cluster_version);
+        self.record.insert(record)
+    }
+
+    /// The attempts whose ends are not reported. A summary can have one that is no longer recent.
+    pub(crate) fn unreported(&self) -> impl Iterator<Item = &Attempt> {
+        let summarized = self.record.iter().flat_map(|it| &it.occurrences).map(|it| &it.last);
+        self.attempts.iter().chain(summarized).filter(|it| it.report.end.is_none())
     }
 
     fn attempt(&self, token: Token) -> Option<&Attempt> {
@@ -72,8 +90,8 @@ impl Job {
     }
 
     /// Like [`Job::add`], and updates the record.
-    fn add_to_record(&mut self, attempt: &Attempt, details: AttemptDetails) {
-        let mut record = self.take_record();
+    fn add_to_record(&mut self, attempt: &Attempt, details: AttemptDetails, cluster_version: u32) {
+        let mut record = self.take_record(cluster_version);
         // Waits that time out can displace a long run from the attempts, but not from its summary.
         let summarized = record.occurrences.iter().map(|it| &it.last).find(|it| it.token == attempt.token);
         let earlier_end = self.attempt(attempt.token).or(summarized).map(|it| it.report.end);
@@ -89,9 +107,11 @@ impl Job {
             }
             record.count(attempt, earlier_end.is_none());
             record.details.insert(attempt.token, details);
+            record.grant_ends.retain(|token, end| (*token, *end) != (attempt.token, GrantEnd::Unknown));
         }
         let is_summarized = |token| record.occurrences.iter().any(|it| it.last.token == token);
         record.details.retain(|token, _| self.attempt(*token).is_some() || is_summarized(*token));
+        record.grant_ends.retain(|token, _| record.details.contains_key(token));
         self.record = Some(record);
     }
 
@@ -226,6 +246,11 @@ impl Table {
     pub(crate) fn validate_job_change(&self, key: &Key, change: &JobChange) -> Result<(), Refusal> {
         match change {
             JobChange::Register { .. } => self.validate_job_capacity(&key.namespace, &key.name),
+            JobChange::Request { follows, .. } => {
+                let record = self.jobs.get(&key.namespace, key.name.as_str()).map(|job| job.record());
+                let is_next = record.is_some_and(|it| it.request_count == *follows && it.paused().is_none());
+                if is_next { Ok(()) } else { Err(Refusal::Late) }
+            }
             _ => Ok(()),
         }
     }
@@ -233,10 +258,8 @@ impl Table {
     pub(crate) fn change_job(&mut self, key: &Key, at_ms: u64, change: &JobChange) -> Outcome {
         let exists = self.jobs.get(&key.namespace, key.name.as_str()).is_some();
         if exists || matches!(change, JobChange::Register { .. }) {
-            let job = self.jobs.entry(key.clone());
-            let mut record = job.take_record();
-            record.change(change.clone(), at_ms);
-            job.record = Some(record);
+            let version = self.settings.cluster_version;
+            self.jobs.entry(key.clone()).record_mut(version).change(change.clone(), at_ms, version);
         }
         Outcome::Done
     }
@@ -258,7 +281,8 @@ impl Table {
         if self.settings.cluster_version < JOB_RECORDS_SINCE {
             job.add(attempt);
         } else {
-            job.add_to_record(&attempt, details.cloned().unwrap_or_else(|| AttemptDetails::guess(report)));
+            let details = details.cloned().unwrap_or_else(|| AttemptDetails::guess(report));
+            job.add_to_record(&attempt, details, self.settings.cluster_version);
         }
         Outcome::Done
     }

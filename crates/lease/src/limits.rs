@@ -50,6 +50,10 @@ pub const JOB_ATTEMPTS_MAX: usize = 32;
 pub const JOB_OCCURRENCES_MAX: usize = 32;
 /// The number of pauses that a job remembers.
 pub(crate) const JOB_PAUSES_MAX: usize = 8;
+/// The number of requests for a run that a job remembers, besides the current one.
+pub(crate) const JOB_REQUESTS_MAX: usize = 8;
+/// The longest id of such a request.
+pub const REQUEST_ID_BYTES_MAX: usize = 64;
 /// Leases in one namespace, unless it sets another number. Free names with pins and cooldowns
 /// count.
 pub const LEASES_MAX_DEFAULT: u64 = 2_000_000;

@@ -53,10 +53,15 @@
 //! history item  namespace u32, slot u32, u8: 1 = that slot's last end, 0 = an end follows
 //! job record    option registration, count u32, count x pause, option request, count u32,
 //!               count x summary, forgotten: option (occurrence text, start u64), count u32,
-//!               count x (token u64, details), by token. Its times are Unix ms
+//!               count x (token u64, details), by token. Its times are Unix ms. From cluster version
+//!               13 on also: count u32, count x (token u64, grant end), by token, number of
+//!               requests u64, count u32, count x earlier request, newest first
 //! registration  cron text, zone text, since u64, registered: option u64
 //! pause         principal text, start u64, end: option u64
-//! request       occurrence text, scheduled u64, principal text, time u64, attempts u32, failures u32
+//! request       occurrence text, scheduled u64, principal text, time u64, attempts u32, failures u32.
+//!               From cluster version 13 on also: id: option text, again u8
+//! earlier request  request, begun u8, withdrawn: option u64
+//! grant end     u8: 0 unknown, 1 revoked, 2 expired (followed by its duration u64 ms)
 //! summary       attempts u32, failures u32, succeeded u8, token u64, holder text, report
 //! entry         value bytes, create revision i64, mod revision i64, version i64,
 //!               lease: option (id i64, token u64)
@@ -168,7 +173,7 @@ impl FrozenTable {
         let records =
             self.jobs.iter().filter_map(|(space, name, job)| Some((space, name, job.record.as_deref()?)));
         let records = packed_within(job_records::SECTION_BYTES, JOB_RECORDS, records, |writer, it| {
-            writer.job_record(it)
+            writer.job_record(it, self.settings.cluster_version)
         });
         let first = first
             .chain(packed(JOBS, attempts, |writer, it| writer.attempt(it)))

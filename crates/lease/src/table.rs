@@ -214,6 +214,7 @@ impl Table {
                 self.revoke_cooldown(existing(slot), *token, step)
             }
             Command::Revoke { token, why, when, heir } => {
+                self.note_revoke(existing(slot), *token);
                 let revoked = Revocation { why: why.clone(), heir: heir.clone() };
                 self.revoke(existing(slot), *token, revoked, *when, step)
             }

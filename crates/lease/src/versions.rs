@@ -39,8 +39,11 @@ pub const SCHEDULES_SINCE: u32 = 10;
 pub const DIRECT_SINCE: u32 = 11;
 /// The first `cluster_version` in which a job has a [record](crate::job_records).
 pub const JOB_RECORDS_SINCE: u32 = 12;
+/// The first `cluster_version` that orders and remembers a job's requests for a run, and notes how
+/// the grants of its attempts end.
+pub const RUN_REQUESTS_SINCE: u32 = 13;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = JOB_RECORDS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = RUN_REQUESTS_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -48,6 +51,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = JOB_RECORDS_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        RUN_REQUESTS_SINCE.. => 12,
         JOB_RECORDS_SINCE.. => 11,
         DIRECT_SINCE.. => 10,
         INVITATIONS_SINCE.. => 9,

@@ -13,6 +13,7 @@ const REGISTER: u8 = 1;
 const PAUSE: u8 = 2;
 const RESUME: u8 = 3;
 const RUN: u8 = 4;
+const REQUEST: u8 = 5;
 
 impl Writer<'_> {
     pub(crate) fn report(&mut self, report: &Report) {
@@ -61,6 +62,15 @@ impl Writer<'_> {
                 self.u64(*scheduled_at_ms);
                 self.text(by.as_str());
             }
+            JobChange::Request { occurrence, scheduled_at_ms, by, id, is_again, follows } => {
+                self.u8(REQUEST);
+                self.text(occurrence.as_str());
+                self.u64(*scheduled_at_ms);
+                self.text(by.as_str());
+                self.option(id.as_ref().map(Reason::as_str), Writer::text);
+                self.u8(u8::from(*is_again));
+                self.u64(*follows);
+            }
         }
     }
 }
@@ -102,6 +112,14 @@ impl Reader<'_> {
                 occurrence: self.text(Name::stored)?,
                 scheduled_at_ms: self.u64()?,
                 by: self.text(Reason::stored)?,
+            },
+            REQUEST => JobChange::Request {
+                occurrence: self.text(Name::stored)?,
+                scheduled_at_ms: self.u64()?,
+                by: self.text(Reason::stored)?,
+                id: self.option(|reader| reader.text(Reason::stored))?,
+                is_again: self.flag()?,
+                follows: self.u64()?,
             },
             _ => return self.damaged_before(1),
         })

@@ -4,13 +4,17 @@
 //! so markers alone exclude a second success. Times are Unix milliseconds, which the table stores
 //! and never compares with its own clock.
 
+mod grant_ends;
+mod requests;
 mod summaries;
 
 use std::collections::BTreeMap;
 
+pub use grant_ends::GrantEnd;
+pub use requests::{EarlierRequest, RunRequest};
 pub use summaries::{Forgotten, OccurrenceSummary};
 
-use crate::{JOB_PAUSES_MAX, Name, Reason, Report, ScheduleText, Token};
+use crate::{JOB_PAUSES_MAX, Name, RUN_REQUESTS_SINCE, Reason, Report, ScheduleText, Token};
 
 /// A job's schedule, what operators have asked for, and its recent occurrences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,6 +32,12 @@ pub struct JobRecord {
     pub forgotten: Option<Forgotten>,
     /// The details of the job's attempts, and of those in `occurrences`.
     pub details: BTreeMap<Token, AttemptDetails>,
+    /// How the grants of those attempts have ended, unless their runners released them unasked.
+    pub grant_ends: BTreeMap<Token, GrantEnd>,
+    /// How many requests it has stored from cluster version 13 on.
+    pub request_count: u64,
+    /// The latest requests before `request`, newest first. Empty below cluster version 13.
+    pub earlier_requests: Vec<EarlierRequest>,
 }
 
 /// The schedule of a job.
@@ -52,24 +62,6 @@ pub struct Pause {
     pub at_ms: u64,
     /// Its end, once the job is resumed.
     pub until_ms: Option<u64>,
-}
-
-/// A request to run a job now.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct RunRequest {
-    /// The key to run.
-    pub occurrence: Name,
-    /// The scheduled time that the run gets.
-    pub scheduled_at_ms: u64,
-    /// The principal that asked.
-    pub by: Reason,
-    /// When it asked.
-    pub at_ms: u64,
-    /// The occurrence's attempts before the request.
-    pub attempts_before: u32,
-    /// Its failures before the request. They do not count against the limit on attempts.
-    pub failures_before: u32,
 }
 
 /// What a report says besides the fields of [`Report`].
@@ -117,6 +109,22 @@ pub enum JobChange {
         /// The principal.
         by: Reason,
     },
+    /// Like `Run`, from cluster version 13. It is refused as late unless the job exists, is not
+    /// paused, and has got no other request meanwhile.
+    Request {
+        /// The key to run.
+        occurrence: Name,
+        /// The scheduled time that the run gets.
+        scheduled_at_ms: u64,
+        /// The principal.
+        by: Reason,
+        /// The caller's id for it.
+        id: Option<Reason>,
+        /// Whether it runs the occurrence despite an earlier success.
+        is_again: bool,
+        /// The [`JobRecord::request_count`] that the member has seen.
+        follows: u64,
+    },
 }
 
 impl AttemptDetails {
@@ -140,12 +148,18 @@ impl JobRecord {
         self.pauses.first().filter(|pause| pause.until_ms.is_none())
     }
 
-    pub(crate) fn change(&mut self, change: JobChange, at_ms: u64) {
+    pub(crate) fn change(&mut self, change: JobChange, at_ms: u64, cluster_version: u32) {
+        let keeps_requests = cluster_version >= RUN_REQUESTS_SINCE;
         match change {
             JobChange::Register { schedule, is_respelled } => {
                 self.set_schedule(&schedule, at_ms, is_respelled).registered_at_ms = Some(at_ms);
             }
-            JobChange::Pause { by } => self.pause(by, at_ms),
+            JobChange::Pause { by } => {
+                if keeps_requests {
+                    self.retire_request(Some(at_ms));
+                }
+                self.pause(by, at_ms);
+            }
             JobChange::Resume => {
                 if let Some(pause) = self.pauses.first_mut() {
                     pause.until_ms.get_or_insert(at_ms);
@@ -153,15 +167,16 @@ impl JobRecord {
             }
             JobChange::Run { .. } if self.paused().is_some() => {}
             JobChange::Run { occurrence, scheduled_at_ms, by } => {
-                let summary = self.summary(occurrence.as_str());
-                self.request = Some(RunRequest {
-                    attempts_before: summary.map_or(0, |it| it.attempts),
-                    failures_before: summary.map_or(0, |it| it.failures),
-                    occurrence,
-                    scheduled_at_ms,
-                    by,
-                    at_ms,
-                });
+                let request = self.new_request(occurrence, scheduled_at_ms, by, at_ms);
+                if keeps_requests {
+                    self.follow_request(request);
+                } else {
+                    self.request = Some(request);
+                }
+            }
+            JobChange::Request { occurrence, scheduled_at_ms, by, id, is_again, .. } => {
+                let request = self.new_request(occurrence, scheduled_at_ms, by, at_ms);
+                self.follow_request(RunRequest { id, is_again, ..request });
             }
         }
     }

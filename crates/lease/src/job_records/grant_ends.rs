@@ -1,0 +1,56 @@
+//! Notes how the grant of an attempt has ended, from cluster version 13.
+//!
+//! The lease's own record is not enough: the next grant replaces its last end, and a runner that
+//! obeys a revoke releases its grant.
+
+use crate::record::Slot;
+use crate::{Attempt, Key, MARKER_INFIX, Name, RUN_REQUESTS_SINCE, Table, Token};
+
+/// What has happened to the grant of an attempt, before that reported its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GrantEnd {
+    /// The attempt is from below cluster version 12, when a revoke left no trace in a report.
+    Unknown,
+    /// An operator has revoked it, or the grant of its marker.
+    Revoked,
+    /// It has expired.
+    Expired {
+        /// How long it had lasted, on the lease clock.
+        held_ms: u64,
+    },
+}
+
+impl Table {
+    /// Must be called while the lease still has the grant.
+    pub(crate) fn note_expiry(&mut self, slot: Slot, key: &Key) {
+        let lease = self.lease(slot);
+        let Some((grant, since)) = lease.grant.as_ref().zip(lease.since()) else { return };
+        let token = grant.token;
+        let held_ms = since.until(self.now).as_millis();
+        self.note_grant_end(key, GrantEnd::Expired { held_ms }, |it| it.token == token);
+    }
+
+    pub(crate) fn note_revoke(&mut self, slot: Slot, token: Token) {
+        let key = self.key(slot);
+        self.note_grant_end(&key, GrantEnd::Revoked, |it| it.token == token);
+        if let Some((job, occurrence)) = key.name.as_str().rsplit_once(MARKER_INFIX) {
+            let job = Key { namespace: key.namespace.clone(), name: Name::unchecked(job) };
+            // A runner takes the marker first, so its attempt has a higher token.
+            let has_marker = |it: &Attempt| it.token > token && it.report.occurrence.as_str() == occurrence;
+            self.note_grant_end(&job, GrantEnd::Revoked, has_marker);
+        }
+    }
+
+    fn note_grant_end(&mut self, key: &Key, end: GrantEnd, is_affected: impl Fn(&Attempt) -> bool) {
+        let version = self.settings.cluster_version;
+        let job = self.jobs.get(&key.namespace, key.name.as_str()).filter(|_| version >= RUN_REQUESTS_SINCE);
+        let attempt = job.and_then(|job| job.unreported().find(|it| is_affected(it)));
+        let Some(token) = attempt.map(|it| it.token) else { return };
+        let grant_ends = &mut self.jobs.entry(key.clone()).record_mut(version).grant_ends;
+        // A revoke of the marker lets the job's own grant expire.
+        if grant_ends.get(&token) != Some(&GrantEnd::Revoked) {
+            grant_ends.insert(token, end);
+        }
+    }
+}
