@@ -64,9 +64,12 @@ pub(crate) struct Jobs {
     #[arg(long, requires = "subject", conflicts_with = "max_age")]
     forget: bool,
     /// Have a scheduler run the job now, and wait for the start. KEY repeats a failed or missed
-    /// occurrence, such as 2026-12-26T03:00. If no scheduler starts it, the exit code is 1.
+    /// run, such as 2026-12-26T03:00. If no scheduler starts it, the exit code is 1.
     #[arg(long, value_name = "KEY", group = "control", num_args = 0..=1, action = clap::ArgAction::Set)]
     run: Option<Vec<String>>,
+    /// With --run KEY: run it even if it is done. Needs the right to revoke.
+    #[arg(long, requires = "run", conflicts_with_all = ["pause", "resume", "max_age", "forget"])]
+    again: bool,
     /// Start no run of the job until --resume. The skipped times are not caught up.
     #[arg(long, group = "control")]
     pause: bool,
@@ -85,6 +88,9 @@ pub(crate) struct Jobs {
 pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
     if args.forget && args.selection.prefix.as_deref() == Some("") {
         return Err(Failure::usage("--prefix is empty, so --forget would delete all reports: give a prefix"));
+    }
+    if args.again && args.run.as_ref().is_none_or(Vec::is_empty) {
+        return Err(Failure::usage("--again needs the key of the run to repeat: use --run KEY --again"));
     }
     let call = ListJobs {
         namespace: args.selection.namespace(&args.cluster)?,
@@ -162,7 +168,8 @@ fn show_job(args: &Jobs, name: &str, page: &JobRecordPage) -> Result<(), Failure
         return show_jobs(args, page);
     }
     if view.format != Format::Json {
-        for line in job.schedule.iter().map(view::summary).chain(view::notes(record)) {
+        let dropped = record.dropped_requests.iter().map(view::dropped);
+        for line in job.schedule.iter().map(view::summary).chain(view::notes(record)).chain(dropped) {
             say(line);
         }
     }

@@ -22,6 +22,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("client", &["clients/rust"]),
     ("crates/juju", &["crates/api", "crates/input", "crates/lease", "crates/replica"]),
     ("crates/etcd", &["crates/lease", "crates/replica"]),
+    ("crates/schedule", &["crates/api", "crates/lease"]),
     ("crates/database", &["crates/input", "crates/lease", "crates/replica"]),
     (
         "crates/server",
@@ -34,6 +35,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "crates/juju",
             "crates/lease",
             "crates/replica",
+            "crates/schedule",
         ],
     ),
     (
@@ -66,7 +68,7 @@ const CRATES: &[(&str, &[&str])] = &[
 ];
 
 /// Deterministic code: its folder, the files that are exempt, and the words that are forbidden.
-const PURE: [(&str, &[&str], &[&str]); 4] = [
+const PURE: [(&str, &[&str], &[&str]); 5] = [
     (
         "crates/lease/src",
         &[],
@@ -82,6 +84,11 @@ const PURE: [(&str, &[&str], &[&str]); 4] = [
             "println!",
             "unsafe ",
         ],
+    ),
+    (
+        "crates/schedule/src",
+        &[],
+        &["std::time", "std::net", "std::fs", "Timestamp::now", "HashMap", "async "],
     ),
     ("crates/api/src", &[], &["std::time", "std::net", "std::fs", "std::thread", "HashMap", "async "]),
     (

@@ -10,13 +10,15 @@ import { markerName } from "./names.js";
 import { address } from "./route.js";
 import * as runs from "./runs.js";
 import { table } from "./table.js";
-import { banner, button, card, definitions, note, userText } from "./widgets.js";
+import { badge, banner, button, card, definitions, note, userText } from "./widgets.js";
 
 /** @typedef {((action: Action) => void) | false} Offer `false` if no action is available. */
 
 /** The time that a scheduler may need to start a run, after it has seen the request. */
 const START_MS = 2000;
 const REPEATABLE_STATES = [...runs.FAILED_STATES, "missed", "paused"];
+/** The key of a requested run is a time with seconds. */
+const REQUESTED_KEY = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d$/;
 const EXPLANATIONS = {
   missed: "No runner reported an attempt for a missed occurrence.",
   lost: "A lost run reported no outcome before its grant ended, as after a crash.",
@@ -61,14 +63,31 @@ function requestBanner({ request, attempts }, now) {
   const facts = [
     `The run ${key} was requested by `,
     userText(by),
-    ` at ${timeOfDay(at_ms)}. The request expires at ${timeOfDay(expires_at_ms)}. `,
-  ];
+    ` at ${timeOfDay(at_ms)}. `];
   if (attempts.some(({ state }) => state === "running"))
     return banner("accent", ...facts, "It waits for the end of the current run.");
+  facts.push(`The request expires at ${timeOfDay(expires_at_ms)}. `);
   if (now < at_ms + 2 * poll_ms + START_MS)
     return banner("accent", ...facts, "It waits for a scheduler.");
   const advice = " Check that the job's service, or its command with --repeat, is running.";
   return banner("warning", ...facts, html("strong", {}, "No scheduler has taken it."), advice);
+}
+
+/** @param {Job} job */
+function causeBanner({ cause }) {
+  return cause !== undefined && banner("bad", `The latest occurrence is out of attempts: ${cause}.`);
+}
+
+/** @param {Job} job */
+function droppedRequestsCard({ dropped_requests: requests = [] }) {
+  const rows = table(requests, ({ key, at_ms }) => `${key} ${at_ms}`, [
+    { title: "Occurrence", phone: "lead", cell: ({ key }) => userText(key) },
+    { title: "Outcome", phone: "status", cell: ({ state }) => badge("warning", state) },
+    { title: "Requested by", cell: ({ by }) => userText(by) },
+    { title: "Requested", numeric: true, cell: ({ at_ms }) => dateAndTime(at_ms) },
+  ]);
+  const explanation = note("A request expires unless a scheduler takes it. A pause withdraws it.");
+  return requests.length > 0 && card("Requests that did not run", rows, explanation);
 }
 
 /**
@@ -111,7 +130,8 @@ function occurrencesCard(job, now, offer) {
   /** @param {Occurrence} occurrence */
   function runAgain(occurrence) {
     const { key, state } = occurrence;
-    if (!offer || !runs.isScheduled(occurrence) || !REPEATABLE_STATES.includes(state)) return false;
+    const isKnown = runs.isScheduled(occurrence) || (job.schedule && REQUESTED_KEY.test(key));
+    if (!offer || !isKnown || !REPEATABLE_STATES.includes(state)) return false;
     const onClick = acceptsRequest(job) && (() => offer(run(key)));
     return button("Run again", onClick, { class: "small", "aria-label": `Run again: ${key}` });
   }
@@ -161,8 +181,9 @@ export function jobCards(job, now, offer) {
     Namespace: job.namespace !== "default" && userText(job.namespace),
   });
   return [
-    card("Job", pauseBanner(job), requestBanner(job, now), facts),
+    card("Job", pauseBanner(job), causeBanner(job), requestBanner(job, now), facts),
     occurrencesCard(job, now, offer),
+    droppedRequestsCard(job),
     earlierAttemptsCard(job, now),
   ];
 }

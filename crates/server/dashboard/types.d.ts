@@ -196,6 +196,8 @@ export interface Job extends LeaseKey {
   /** By the attempts' tokens. */
   reasons: Record<string, string | undefined>;
   attention?: string;
+  cause?: string;
+  dropped_requests?: { key: string; by: string; at_ms: number; state: string }[];
   paused_by?: string;
   paused_at_ms?: number;
   request?: { key: string; by: string; at_ms: number; expires_at_ms: number; poll_ms: number };

@@ -24,7 +24,6 @@
 //! | `metrics`, `log`, `lease_log` | metrics, the server's log, and the log of grants |
 //! | `loss_log` | the lines about expiries and revokes in the server's log |
 //! | `diagnostics` | measurements for `tenure doctor` |
-//! | `schedule` | cron expressions, and the occurrences of jobs |
 //! | `spelling` | Unicode normalization of names |
 //! | `os` | files, clocks, memory, threads and systemd |
 //!
@@ -65,7 +64,6 @@ pub mod parsers;
 mod peers;
 mod protocols;
 mod rate_limit;
-mod schedule;
 mod service;
 mod setup;
 mod spelling;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use api::calls::{Call, PauseJob, Reply, RequestedRun, RunJob};
+use api::rules::{JOB_RECORDS_SINCE, RUN_REQUESTS_SINCE};
 use api::wire::{JobAttempt, ListJobs};
 use serde_json::json;
 
@@ -46,6 +47,10 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
     call.namespace.clone_from(&args.cluster.namespace);
     call.name = name.to_owned();
     call.key = args.run.iter().flatten().next().cloned();
+    call.again = args.again;
+    records.require(if args.again { RUN_REQUESTS_SINCE } else { JOB_RECORDS_SINCE }).await?;
+    // The session repeats a call whose answer is late. Without an id, that would be a second request.
+    call.id = records.has_version(RUN_REQUESTS_SINCE).then(|| format!("{:032x}", rand::random::<u128>()));
     // The key of an extra run is no time of the schedule, so --once-for would refuse it.
     let remedy = if call.key.is_some() {
         "its line with --once-for KEY"
@@ -69,8 +74,8 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
         tokio::time::timeout(Duration::from_millis(within_ms), start(&records, list, &request)).await;
     let Ok(attempt) = started else {
         let message = format!(
-            "no scheduler has started {} of {} within {within}. The request stays until {}. It waits for a run \
-             that has begun, and only --repeat or a library's `schedule` takes it. If cron starts the job, run \
+            "no scheduler has started {} of {} within {within}. The request stays until {}, or longer if a \
+             run is in its way. Only --repeat or a library's `schedule` takes it. If cron starts the job, run \
              {remedy}",
             quoted(&request.key),
             subject(args, name),

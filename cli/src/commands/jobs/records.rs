@@ -25,15 +25,29 @@ impl<'a> Records<'a> {
         Ok(Records { session, patience, cluster_version: welcome.cluster_version.unwrap_or(0) })
     }
 
+    pub(super) fn has_version(&self, version: u32) -> bool {
+        self.cluster_version >= version
+    }
+
+    /// Fails unless the cluster has a version.
+    pub(super) async fn require(&mut self, version: u32) -> Result<(), Failure> {
+        if !self.has_version(version) {
+            // A member that has just started may not know the version yet. With `needs`, it asks the leader.
+            let hello = Hello { version: api::VERSION, needs: Some(version), ..Hello::default() };
+            let reply = self.session.execute(Call::Hello(hello), self.patience).await;
+            let Reply::Welcome(welcome) =
+                reply.map_err(|error| Failure::from(error).of_new_command("this option"))?
+            else {
+                return Err(unexpected_reply());
+            };
+            self.cluster_version = welcome.cluster_version.unwrap_or(version);
+        }
+        Ok(())
+    }
+
     /// Sends a call that changes a record.
     pub(super) async fn change(&mut self, call: Call) -> Result<Reply, Failure> {
-        if self.cluster_version < JOB_RECORDS_SINCE {
-            // A member that has just started may not know the version yet. With `needs`, it asks the leader.
-            let hello = Hello { version: api::VERSION, needs: Some(JOB_RECORDS_SINCE), ..Hello::default() };
-            let welcome = self.session.execute(Call::Hello(hello), self.patience).await;
-            welcome.map_err(|error| Failure::from(error).of_new_command("this option"))?;
-            self.cluster_version = JOB_RECORDS_SINCE;
-        }
+        self.require(JOB_RECORDS_SINCE).await?;
         let reply = self.session.execute(call, self.patience).await;
         reply.map_err(|error| match error {
             Error::Refused(it) if it.code == Code::NotFound => {

@@ -3,10 +3,10 @@
 //! A report has the wall clock of its runner, and "now" is that of a member. A time that is
 //! therefore slightly in the future has the age zero.
 
-use api::calls::JobRecordView;
+use api::calls::{DroppedRequest, JobRecordView};
 use api::wire::{JobAttempt, JobView, ScheduleView};
 
-use crate::exit::quoted;
+use crate::exit::{escaped, quoted};
 use crate::output::{Format, cell, format_millis, format_seconds};
 use crate::times::{ago, utc};
 
@@ -97,13 +97,26 @@ pub(super) fn notes(record: &JobRecordView) -> Vec<String> {
     }
     match record.attention.as_deref() {
         Some("over_time") => notes.push("has passed its time limit".to_owned()),
-        Some("out_of_attempts") => notes.push(
-            "is out of attempts; repeat it with --run KEY, or if cron starts it, with --once-for KEY"
-                .to_owned(),
-        ),
+        Some("out_of_attempts") => {
+            let cause = record.cause.as_ref().map(|it| format!(": {}", escaped(it))).unwrap_or_default();
+            notes.push(format!(
+                "is out of attempts{cause}; repeat it with --run KEY, or if cron starts it, with --once-for KEY"
+            ));
+        }
         _ => {}
     }
     notes.iter().map(|note| format!("job {} {note}", quoted(&record.job.name))).collect()
+}
+
+/// Describes a request that no scheduler has started.
+pub(super) fn dropped(request: &DroppedRequest) -> String {
+    let fate = if request.state == "withdrawn" { "a pause withdrew it" } else { "it expired" };
+    format!(
+        "{} requested {} at {}, but {fate} before a run began",
+        quoted(&request.by),
+        request.key,
+        utc(request.at_ms)
+    )
 }
 
 /// When an attempt ended, in Unix milliseconds.

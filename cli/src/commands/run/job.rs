@@ -192,7 +192,8 @@ impl JobRequest {
         };
         let Some(flags) = repeat_flags(args, key, source) else {
             let name = server::shell_quoted(&args.names[0]);
-            return say(format!("to request another run, use: tenure jobs {name} --run{namespace}"));
+            let again = if report.cooldown_ms.is_some() { " --again" } else { "" };
+            return say(format!("to repeat this run, use: tenure jobs {name} --run {key}{again}{namespace}"));
         };
         if report.outcome == Outcome::Conflict {
             // The holder may be running this very occurrence.

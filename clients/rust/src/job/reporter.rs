@@ -121,7 +121,7 @@ impl Reporter {
             Err(Error::Refused(it))
                 if matches!(it.code, Code::Version | Code::BadRequest | Code::NotFound) => {}
             Err(error) => warning::warn(&format!(
-                "could not report the {what} of job {}, which affects only the list of its runs: {error}",
+                "could not report the {what} of job {}, so `tenure jobs`, alerts and --attempts may miss this attempt: {error}",
                 Quoted(self.grant.name())
             )),
         }

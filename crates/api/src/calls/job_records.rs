@@ -18,9 +18,16 @@ pub struct RunJob {
     pub namespace: String,
     /// The job's name.
     pub name: String,
-    /// The key of a failed or missed occurrence. Default: a new key, the local time with seconds.
+    /// The key of a failed or missed run. Default: a new key, the local time with seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// Run `key` even if it is done. Needs the right to revoke its marker, and cluster version 13.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub again: bool,
+    /// A unique text of 1 to 64 bytes. A repeat with the same id returns the same request, even after
+    /// its run, unless nine others have followed. Needs cluster version 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
@@ -55,12 +62,27 @@ pub struct RequestedRun {
     pub by: String,
     /// When it asked.
     pub at_ms: u64,
-    /// The request is dropped unless a scheduler has taken it by then.
+    /// The request is dropped unless a scheduler has taken it by then. A run in its way postpones this.
     pub expires_at_ms: u64,
     /// The run has begun once the occurrence has more attempts than this.
     pub attempts_before: u32,
     /// How long this member now lets schedulers sleep. An idle one sees the request within about this time.
     pub poll_ms: u64,
+}
+
+/// A request for which no run has begun.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct DroppedRequest {
+    /// The key that it asked for.
+    pub key: String,
+    /// The principal that asked.
+    pub by: String,
+    /// When it asked.
+    pub at_ms: u64,
+    /// `expired`, or `withdrawn` by a pause.
+    pub state: String,
 }
 
 /// A page of jobs with their occurrences.
@@ -93,6 +115,9 @@ pub struct JobRecordView {
     /// scheduled occurrence with attempts gets no more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attention: Option<String>,
+    /// With `out_of_attempts`: why it gets no more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The principal that has paused it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_by: Option<String>,
@@ -102,6 +127,10 @@ pub struct JobRecordView {
     /// The request that waits for a scheduler.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<RequestedRun>,
+    /// Those of its last nine requests that have expired or were withdrawn, newest first. The request's
+    /// `attempts` limits them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dropped_requests: Vec<DroppedRequest>,
 }
 
 /// One occurrence of a job, with or without attempts.

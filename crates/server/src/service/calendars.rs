@@ -4,8 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use api::wire::Problem;
-
-use crate::schedule::Schedule;
+use schedule::Schedule;
 
 /// The cache is emptied when it has this many schedules.
 const CACHED_MAX: usize = 2 * lease::JOBS_MAX;

@@ -5,10 +5,10 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use api::calls::GetPlan;
+use schedule::POLL_MAX_MS;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::calendars::lock;
-use crate::schedule::POLL_MAX_MS;
 
 /// How long a scheduler sleeps at a quiet member.
 const POLL_MIN_MS: u64 = 10_000;

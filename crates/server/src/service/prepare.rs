@@ -180,6 +180,12 @@ fn revoke(revoke: api::wire::Revoke) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
+/// A revoke that can end only the cooldown of a release.
+pub(super) fn end_cooldown(call: api::wire::Revoke) -> PrepareResult<Draft> {
+    let command = Command::EndCooldown { token: parse::token(call.token)? };
+    revoke(call).map(|(request, draft)| (request, Draft { command, ..draft }))
+}
+
 pub(super) fn pin(pin: api::wire::Pin) -> PrepareResult<Draft> {
     let request = LeaseRequest::of(pin.namespace, pin.name, LeaseAction::Pin);
     let key = parse::key(&request.namespace, &request.name)?;
@@ -269,8 +275,7 @@ impl Service {
     pub(super) fn prepare_revoke(&self, caller: &Caller, revoke: api::wire::Revoke) -> PrepareResult<Draft> {
         let scope = Scope::Lease { namespace: &revoke.namespace, name: &revoke.name, holder: None };
         if revoke.now && authorize(&caller.principal, Operation::RevokeNow, scope).is_err() {
-            let command = Command::EndCooldown { token: parse::token(revoke.token)? };
-            return self::revoke(revoke).map(|(request, draft)| (request, Draft { command, ..draft }));
+            return end_cooldown(revoke);
         }
         let may_end_cooldown = revoke.now && revoke.heir.is_none();
         let (mut request, draft) = self::revoke(revoke)?;

@@ -1,14 +1,14 @@
-//! The calls that change a job's record: reports, registrations, pauses and requests for a run.
+//! The calls that change a job's record: reports, registrations and pauses.
 
-use api::calls::{PauseJob, RegisterJob, Reply, ReportAttempt, RunJob};
+use api::calls::{PauseJob, RegisterJob, Reply, ReportAttempt};
 use api::wire::{Problem, Report};
 use lease::job_records::{AttemptDetails, JobChange};
-use lease::{JOB_RECORDS_SINCE, Key, MARKER_INFIX, ScheduleText};
+use lease::{JOB_RECORDS_SINCE, Key, ScheduleText};
+use schedule::{Schedule, cluster_time, is_key_of_unit};
 use tokio::sync::oneshot;
 
 use crate::identity::{AuditOutcome, CallPermit, Caller, Operation, Scope};
 use crate::os::clock::wall_millis;
-use crate::schedule::{Schedule, cluster_time, is_key_of_unit};
 use crate::service::prepare::{self, Draft, PrepareResult};
 use crate::service::{Service, parse, unanswered};
 
@@ -89,38 +89,12 @@ impl Service {
         audited(permit, result.await)
     }
 
-    pub(in crate::service) async fn run_job(&self, caller: &Caller, call: RunJob) -> Result<Reply, Problem> {
-        let scope = Scope::Lease { namespace: &call.namespace, name: &call.name, holder: None };
-        let permit = self.permit(caller, Operation::RunJob, scope)?;
-        match self.request_run(caller, &call).await {
-            Ok(run) => audited(permit.about(&run.key), Ok(Reply::Requested(run))),
-            Err(problem) => audited(permit, Err(problem)),
-        }
-    }
-
-    async fn request_run(&self, caller: &Caller, call: &RunJob) -> Result<api::calls::RequestedRun, Problem> {
-        let key = parse::key(&call.namespace, &call.name)?;
-        parse::deadline(call.deadline_ms)?;
-        let wanted = call.key.as_deref().map(Schedule::normal_key);
-        self.read_barrier_at(JOB_RECORDS_SINCE).await?;
-        let now_ms = wall_millis();
-        let state = self.job_state(&key, wanted.as_deref());
-        let ledger = state.at(now_ms);
-        let Some(due) = ledger.occurrence_to_run(&call.name, wanted.as_deref())? else {
-            return Ok(ledger.waiting_request(self.poll_ms()).unwrap_or_default());
-        };
-        // A marker with an invalid name would end the job's schedulers.
-        parse::name(&[&call.name, MARKER_INFIX, &due.key].concat())?;
-        let by = parse::shortened(&caller.principal.name)?;
-        let reply = ledger.describe_request(&due.key, by.as_str(), now_ms, self.poll_ms());
-        let change =
-            JobChange::Run { occurrence: parse::name(&due.key)?, scheduled_at_ms: due.scheduled_at_ms, by };
-        self.commit(caller, prepare::change_job(key, now_ms, change, call.deadline_ms)).await?;
-        Ok(reply)
-    }
-
     /// Proposes a command, and waits for its result.
-    async fn commit(&self, caller: &Caller, prepared: PrepareResult<Draft>) -> Result<Reply, Problem> {
+    pub(super) async fn commit(
+        &self,
+        caller: &Caller,
+        prepared: PrepareResult<Draft>,
+    ) -> Result<Reply, Problem> {
         let (sender, result) = oneshot::channel();
         self.propose(caller, prepared, sender);
         match self.reply_of(result.await.map_err(|_| unanswered(true))?) {
@@ -130,7 +104,7 @@ impl Service {
     }
 }
 
-fn audited(permit: CallPermit, result: Result<Reply, Problem>) -> Result<Reply, Problem> {
+pub(super) fn audited(permit: CallPermit, result: Result<Reply, Problem>) -> Result<Reply, Problem> {
     permit.finish(result.as_ref().map_or_else(AuditOutcome::of, |_| AuditOutcome::Effective("done")), None);
     result
 }

@@ -3,12 +3,11 @@
 use api::calls::{JobRecordPage, JobRecordView, Reply};
 use api::wire::{Code, JobPage, ListJobs, NAMESPACE_DEFAULT, Problem};
 use lease::{JOB_ATTEMPTS_MAX, JOBS_SINCE, Job, Jobs, Key, Table};
+use schedule::JobState;
 
 use super::reads::LINEARIZABLE;
-use super::schedule::state_in;
 use crate::identity::Caller;
 use crate::os::clock::wall_millis;
-use crate::schedule::JobState;
 use crate::service::replies::page;
 use crate::service::replies::refusals::version_too_low;
 use crate::service::search::Found;
@@ -70,7 +69,7 @@ impl Service {
                     listed.take(limit + 1).map(|(key, _)| key).collect()
                 }
             };
-            Vec::from_iter(keys.into_iter().map(|key| (state_in(table, &key), key)))
+            Vec::from_iter(keys.into_iter().map(|key| (JobState::of(table, &key), key)))
         };
         let poll_ms = self.poll_ms();
         self.search(

@@ -15,6 +15,7 @@ pub(super) mod members;
 pub(super) mod namespaces;
 mod queues;
 pub(super) mod reads;
+mod run_now;
 mod schedule;
 mod search;
 pub(super) mod settings;

@@ -5,25 +5,15 @@ use std::time::Instant;
 use api::calls::{GetPlan, Plan, StartVerdict};
 use api::wire::{Code, Problem};
 use futures_util::future::join_all;
-use lease::{EndReason, Key, MARKER_INFIX, Name, SCHEDULES_SINCE, Table};
+use lease::{Key, SCHEDULES_SINCE};
 use replica::shares::Resource;
+use schedule::{JobState, SKEW_MAX_MS, Schedule, cluster_time, may_start, plan, wrong_clock};
 
 use crate::identity::{CallPermit, Caller, Operation, Scope};
 use crate::os::clock::wall_millis;
-use crate::schedule::{JobState, SKEW_MAX_MS, Schedule, cluster_time, may_start, plan, wrong_clock};
 use crate::service::peer_query::{PeerQuery, admit};
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{Service, parse, rights};
-
-/// What a list needs to know of a job.
-pub(super) fn state_in(table: &Table, key: &Key) -> JobState {
-    JobState {
-        job: table.jobs().get(&key.namespace, key.name.as_str()).cloned().unwrap_or_default(),
-        live: table.get(key).and_then(|lease| Some(lease.grant?.token)),
-        cooldown_max_ms: table.settings().release_cooldown_max(&key.namespace).as_millis(),
-        ..JobState::default()
-    }
-}
 
 impl Service {
     pub(in crate::service) async fn plan(
@@ -110,20 +100,7 @@ impl Service {
     /// Reads a job from this member's table, with the markers of `occurrence` and of its request.
     pub(super) fn job_state(&self, key: &Key, occurrence: Option<&str>) -> JobState {
         let mut state = JobState::default();
-        self.backend.peek(&mut |table, _| {
-            state = state_in(table, key);
-            state.lacks_room = table.validate_job_capacity(&key.namespace, &key.name).is_err();
-            let end = table.get(key).and_then(|lease| lease.last_end);
-            state.revoked =
-                end.filter(|end| matches!(end.why, EndReason::Revoked { .. })).map(|end| end.token);
-            let is_taken = |occurrence: &&str| {
-                let marker = Name::parse(&[key.name.as_str(), MARKER_INFIX, occurrence].concat());
-                marker.is_ok_and(|name| !table.is_free(&Key { namespace: key.namespace.clone(), name }))
-            };
-            let requested = state.job.request().map(|it| it.occurrence.as_str());
-            state.taken =
-                occurrence.into_iter().chain(requested).filter(is_taken).map(str::to_owned).collect();
-        });
+        self.backend.peek(&mut |table, _| state = JobState::with_markers(table, key, occurrence));
         state
     }
 

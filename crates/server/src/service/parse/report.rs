@@ -2,8 +2,7 @@
 
 use api::wire::{Code, Problem};
 use lease::{AttemptEnd, AttemptOutcome, EscapedText, Quoted, Reason, Report, WHY_BYTES_MAX};
-
-use crate::schedule::Schedule;
+use schedule::Schedule;
 
 /// The latest time and the longest duration in a report. JavaScript's dates end there.
 pub(crate) const REPORT_MS_MAX: u64 = 8_640_000_000_000_000;

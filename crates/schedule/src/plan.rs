@@ -2,15 +2,18 @@
 
 use api::calls::{GetPlan, Plan};
 use api::wire::{Code, Occurrence, Problem, SchedulePlan, Span};
-use lease::Quoted;
+use lease::{JOBS_MAX, Quoted};
 
-use super::calendar::NEXT_COUNT;
-use super::offers::Offers;
-use super::state::Ledger;
-use super::{MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms, seconds};
+use crate::calendar::NEXT_COUNT;
+use crate::offers::Offers;
+use crate::state::Ledger;
+use crate::{MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms, seconds};
 
 /// The response to a caller with a wrong clock. With `repeat`, it waits for a correction.
-pub(crate) fn wrong_clock(request: &GetPlan, member_ms: u64) -> Result<Plan, Problem> {
+///
+/// # Errors
+/// `bad_request`, without `repeat`.
+pub fn wrong_clock(request: &GetPlan, member_ms: u64) -> Result<Plan, Problem> {
     let message = format!(
         "this machine's clock is {} {} the cluster's, and the limit is {}. Job {} was not started; correct the clock",
         seconds(request.now_ms.abs_diff(member_ms)),
@@ -30,7 +33,10 @@ pub(crate) fn wrong_clock(request: &GetPlan, member_ms: u64) -> Result<Plan, Pro
 
 /// With `repeat`, the request's time must not be ahead of the ledger's. The caller sleeps for at
 /// most `poll_ms`.
-pub(crate) fn plan(
+///
+/// # Errors
+/// The namespace allows no marker for the schedule's gaps, or a run that cron has started is stale.
+pub fn plan(
     schedule: &Schedule,
     request: &GetPlan,
     ledger: &Ledger<'_>,
@@ -39,12 +45,7 @@ pub(crate) fn plan(
     let mut plan = Plan::default();
     plan.step = step(schedule, request, ledger)?;
     plan.step.wait_ms = plan.step.wait_ms.min(poll_ms);
-    // If two schedulers disagree, the newer one wins, so that a deployment can change the schedule.
-    let is_outdated =
-        ledger.record.registration.as_ref().is_none_or(|it| {
-            it.schedule != *schedule.text() && it.registered_at_ms < Some(request.started_ms)
-        });
-    plan.register = is_outdated && !ledger.state.lacks_room;
+    plan.register = ledger.needs_registration(schedule, request);
     Ok(plan)
 }
 
@@ -101,7 +102,7 @@ fn step(schedule: &Schedule, request: &GetPlan, ledger: &Ledger<'_>) -> Result<S
     };
     let name = Quoted(&request.name);
     if request.repeat {
-        Offers { schedule, request, ledger, current: &current }.add_to(&mut plan);
+        Offers::new(schedule, request, ledger, &current).add_to(&mut plan);
     } else {
         // After that time, the marker of a success may be gone.
         if request.now_ms > at + plan.remember_ms || request.started_ms > request.now_ms + SKEW_MAX_MS {
@@ -121,6 +122,13 @@ fn step(schedule: &Schedule, request: &GetPlan, ledger: &Ledger<'_>) -> Result<S
     if !request.repeat || request.after_ms < Some(at) {
         plan.warnings
             .extend(other_keys(schedule, ledger).map(|how| format!("job {name} last ran with {how}")));
+        if ledger.state.lacks_room {
+            plan.warnings.push(format!(
+                "job {name} has no record, because a limit on jobs is reached ({JOBS_MAX} in a namespace). So it has \
+                 no alerts, and each process tries it once, whatever --attempts says. Make room with `tenure jobs \
+                 NAME --forget`"
+            ));
+        }
     }
     if request.after_ms.is_none() {
         plan.warnings.extend(schedule.warning());

@@ -7,25 +7,32 @@ use api::wire::{JobAttempt, Occurrence, ScheduleView};
 use lease::job_records::OccurrenceSummary;
 use lease::{Attempt, AttemptOutcome, JOB_ATTEMPTS_MAX, Key};
 
-use super::attempts::is_given_up;
-use super::state::Ledger;
-use super::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
+use crate::ending::Ending;
+use crate::progress::Phase;
+use crate::state::Ledger;
+use crate::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
 /// How many past occurrences are examined.
 const OCCURRENCES_MAX: usize = 64;
 /// The search also ends at the first occurrence that is older than this.
 const AGE_MS_MAX: u64 = 366 * DAY_MS;
 
+const OUT_OF_ATTEMPTS: &str = "out_of_attempts";
+/// This replaces the runner's own reason, which is only that it has lost the lease.
+const OVERRUN: &str = "outlasted its lease: the work blocked its event loop, or the process was frozen";
+
 impl Ledger<'_> {
     /// Describes a job with up to `count` attempts and occurrences. With 0, for the metrics, the
     /// search for missed times ends at the last success.
-    pub(crate) fn view(&self, key: &Key, count: usize, poll_ms: u64) -> JobRecordView {
+    pub fn view(&self, key: &Key, count: usize, poll_ms: u64) -> JobRecordView {
         let job = &self.state.job;
         let schedule = self.record.registration.as_ref().and_then(|it| Schedule::of(&it.schedule).ok());
         let mut rows: Vec<_> =
             self.record.occurrences.iter().map(|it| self.row(it, schedule.as_ref())).collect();
         let mut view = JobRecordView::default();
-        view.attention = self.attention(&rows).map(str::to_owned);
+        let cause = self.why_given_up(&rows);
+        view.attention = self.attention(cause.is_some()).map(str::to_owned);
+        view.cause = cause.filter(|_| view.attention.as_deref() == Some(OUT_OF_ATTEMPTS));
         view.job.namespace = key.namespace.to_string();
         view.job.name = key.name.to_string();
         view.job.attempts = job.recent().iter().take(count).map(|it| self.attempt(it)).collect();
@@ -33,12 +40,14 @@ impl Ledger<'_> {
         view.job.schedule = schedule.and_then(|it| self.compare(&it, count == 0, &mut rows));
         view.paused_by = self.record.paused().map(|it| it.by.as_str().to_owned());
         view.paused_at_ms = self.record.paused().map(|it| it.at_ms);
-        view.request = self.waiting_request(poll_ms);
+        view.request = self.waiting_request().map(|it| self.describe_request(it, poll_ms));
+        view.dropped_requests = self.dropped_requests().take(count).collect();
         view.occurrences = newest(rows, count);
-        for attempt in view.occurrences.iter().flat_map(|it| &it.last).chain(&view.job.attempts) {
-            let details = self.record.details.get(&lease::Token::from_u64(attempt.token));
-            if let Some(reason) = details.and_then(|it| it.reason.as_ref()) {
-                view.reasons.insert(attempt.token.to_string(), reason.as_str().to_owned());
+        let summaries = view.occurrences.iter().filter_map(|it| self.record.summary(&it.key));
+        for attempt in summaries.map(|it| &it.last).chain(job.recent().iter().take(count)) {
+            if let Some(reason) = if self.has_overrun(attempt) { Some(OVERRUN) } else { self.reason(attempt) }
+            {
+                view.reasons.insert(attempt.token.as_u64().to_string(), reason.to_owned());
             }
         }
         view
@@ -63,7 +72,10 @@ impl Ledger<'_> {
             self.state.job.recent().iter().filter(|it| !it.has_succeeded()).count() == JOB_ATTEMPTS_MAX;
         let mut following = view.next_at_ms;
         let mut has_recovered = false;
-        for occurrence in schedule.until(now_ms).take(OCCURRENCES_MAX).take_while(|it| self.knows(it)) {
+        for occurrence in schedule.until(now_ms).take(OCCURRENCES_MAX) {
+            if !self.knows(schedule, &occurrence, following) {
+                break;
+            }
             let at = occurrence.scheduled_at_ms;
             let summary = self.record.summary(&occurrence.key);
             let state = if self.has_succeeded(&occurrence.key) {
@@ -95,10 +107,13 @@ impl Ledger<'_> {
         Some(view)
     }
 
-    /// Whether the record tells what happened at a scheduled time.
-    fn knows(&self, Occurrence { key, scheduled_at_ms: at }: &Occurrence) -> bool {
+    /// Whether the record tells what happened at a scheduled time. `following` is the next one.
+    fn knows(&self, schedule: &Schedule, occurrence: &Occurrence, following: u64) -> bool {
+        let Occurrence { key, scheduled_at_ms: at } = occurrence;
         let record = &self.record;
-        let is_registered = record.registration.as_ref().is_some_and(|it| it.since_ms <= *at);
+        let is_registered = record.registration.as_ref().is_some_and(|it| it.since_ms <= *at)
+            // A job that has returned to its schedule after longer has missed nothing.
+            || (self.follows_run(schedule, *at) && !self.ran_otherwise_since(schedule, following));
         let is_forgotten = record
             .forgotten
             .as_ref()
@@ -107,19 +122,28 @@ impl Ledger<'_> {
     }
 
     /// What an operator must know before the job is overdue.
-    fn attention(&self, rows: &[OccurrenceView]) -> Option<&'static str> {
+    fn attention(&self, is_given_up: bool) -> Option<&'static str> {
         let newest = self.state.job.recent().iter().find(|it| !it.report.is_under_marker())?;
-        let latest = rows.iter().filter_map(|it| Some((it.scheduled_at_ms?, it.key.as_str()))).max();
-        let is_out_of_attempts = latest.is_some_and(|(at, key)| {
-            let limit = self.record.summary(key).and_then(|it| self.details(&it.last)?.attempts_max);
-            let has_reached_limit = limit.is_some_and(|limit| self.failures(key) >= limit);
-            (has_reached_limit && !self.has_succeeded(key)) || is_given_up(self, key, at)
-        });
         let has_timed_out = newest.report.end.is_some_and(|end| end.outcome == AttemptOutcome::TimedOut);
-        if self.is_over_time(newest) || (has_timed_out && !is_out_of_attempts) {
+        if self.is_over_time(newest) || (has_timed_out && !is_given_up) {
             return Some("over_time");
         }
-        is_out_of_attempts.then_some("out_of_attempts")
+        is_given_up.then_some(OUT_OF_ATTEMPTS)
+    }
+
+    /// Why the latest scheduled occurrence with attempts gets no more.
+    fn why_given_up(&self, rows: &[OccurrenceView]) -> Option<String> {
+        let (_, key) = rows.iter().filter_map(|it| Some((it.scheduled_at_ms?, it.key.as_str()))).max()?;
+        let progress = self.progress(key);
+        let has_ended = progress.phase != Phase::Succeeded;
+        let last = progress.last.filter(|last| has_ended && !self.state.is_running(last.attempt))?;
+        let limit = self.details(last.attempt).and_then(|it| it.attempts_max);
+        let given_up = progress.delay_ms(limit, true).err();
+        // Without a limit, only another process would try again, and overrun too.
+        if last.ending == Ending::Overrun && (limit.is_none() || given_up.is_some()) {
+            return Some(format!("its last attempt {OVERRUN}"));
+        }
+        given_up
     }
 
     fn is_over_time(&self, attempt: &Attempt) -> bool {

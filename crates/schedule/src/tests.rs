@@ -1,5 +1,6 @@
 //! The search against a walk over every minute, and the rules of a plan.
 
+mod explorer;
 mod fleet;
 
 use api::wire::{GetSchedule, SchedulePlan};

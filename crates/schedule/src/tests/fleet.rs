@@ -8,6 +8,7 @@ use lease::job_records::{AttemptDetails, JobChange};
 use lease::{AttemptEnd, AttemptOutcome, Key, Name, Reason, Table};
 
 use super::*;
+use crate::state::Marker;
 
 const TONIGHT: &str = "2027-01-05T03:00";
 
@@ -21,6 +22,8 @@ struct Fleet {
     /// What the table does not decide in these tests.
     state: JobState,
     reason: Option<Reason>,
+    /// How long the next attempts have run.
+    ran_ms: u64,
 }
 
 impl Fleet {
@@ -33,6 +36,7 @@ impl Fleet {
             now: ms("2027-01-02T00:00"),
             options: GetPlan::default(),
             reason: None,
+            ran_ms: 0,
             state: JobState { cooldown_max_ms: 366 * DAY_MS, ..JobState::default() },
         };
         fleet.options.repeat = true;
@@ -57,13 +61,15 @@ impl Fleet {
     }
 
     fn request(&mut self, key: Option<&str>) -> Result<(), Code> {
-        let due = self.state.at(self.now).occurrence_to_run("job", key).map_err(|it| it.code)?.unwrap();
-        let occurrence = Name::parse(&due.key).unwrap();
-        self.change(JobChange::Run {
-            occurrence,
-            scheduled_at_ms: due.scheduled_at_ms,
+        let order = RunOrder {
+            name: "job".to_owned(),
+            key: key.map(str::to_owned),
             by: Reason::parse("me").unwrap(),
-        });
+            id: None,
+            again: false,
+        };
+        let decision = self.state.at(self.now).decide_run(&order, 0).map_err(|it| it.code)?;
+        self.change(decision.change.unwrap());
         Ok(())
     }
 
@@ -78,10 +84,10 @@ impl Fleet {
             ttl: lease::TTL_DEFAULT,
             value: None,
         }));
-        let end = outcome.map(|outcome| AttemptEnd { outcome, ran_ms: 0, exit_code: None });
+        let end = outcome.map(|outcome| AttemptEnd { outcome, ran_ms: self.ran_ms, exit_code: None });
         let report = lease::Report {
             occurrence: Name::parse(key).unwrap(),
-            started_at_ms: self.now,
+            started_at_ms: self.now - self.ran_ms,
             end,
             schedule: None,
         };
@@ -182,36 +188,95 @@ fn retries_end_at_the_next_scheduled_time() {
 }
 
 #[test]
-fn interrupted_occurrence_stays_due_for_ten_late_attempts() {
-    for (outcome, catch_up, count) in
-        [(None, None, 10), (Some(Terminated), None, 10), (None, Some(HOUR_MS), 0)]
-    {
+fn losses_are_paced_until_the_sixth() {
+    let mut fleet = Fleet::new();
+    assert_eq!(fleet.run(1, 3 * HOUR_MS, None), [0, 10, 45, 170, 655, 2_580]);
+    assert_eq!(fleet.view().attention.unwrap(), "out_of_attempts");
+    assert_eq!(fleet.verdict(TONIGHT), "out_of_attempts");
+}
+
+#[test]
+fn interrupted_occurrence_stays_due_unless_catching_up_is_limited() {
+    for (catch_up, starts) in [(None, 1), (Some(HOUR_MS), 0)] {
         let mut fleet = Fleet::new();
         fleet.options.catch_up_ms = catch_up;
-        fleet.attempt(TONIGHT, outcome);
+        fleet.attempt(TONIGHT, None);
         fleet.now += 2 * HOUR_MS;
-        assert_eq!(fleet.run(12, 3 * HOUR_MS, outcome).len(), count);
+        assert_eq!(fleet.run(12, 3 * HOUR_MS, Some(Succeeded)).len(), starts);
     }
 }
 
 #[test]
-fn with_a_limit_crashes_count_in_the_first_hour_and_deployments_do_not() {
+fn four_shutdowns_count_as_one_loss() {
     let mut fleet = Fleet::new();
-    fleet.options.attempts = Some(4);
-    assert_eq!(fleet.run(12, 1, Some(Terminated)).len(), 12);
-    assert_eq!(fleet.run(12, 10 * MINUTE_MS, None).len(), 10);
-    assert_eq!(fleet.view().attention.unwrap(), "out_of_attempts");
+    fleet.reason = Reason::parse("shutdown").ok();
+    assert_eq!(fleet.run(1, 4 * HOUR_MS, Some(Terminated)).len(), 24);
+}
+
+#[test]
+fn only_a_holders_first_termination_without_a_reason_is_a_shutdown() {
+    assert_eq!(Fleet::new().run(1, 4 * HOUR_MS, Some(Terminated)).len(), 7);
+}
+
+#[test]
+fn job_without_a_record_is_offered_once_with_a_warning() {
+    let mut fleet = Fleet::new();
+    fleet.state = JobState { lacks_room: true, cooldown_max_ms: 30 * DAY_MS, ..JobState::default() };
+    let mut scheduler = fleet.scheduler();
+    let step = fleet.ask(&mut scheduler).step;
+    assert!(step.due.is_some() && step.warnings[0].contains("--attempts"));
+    fleet.now += MINUTE_MS;
+    assert_eq!(fleet.ask(&mut scheduler).step.due, None);
+}
+
+#[test]
+fn only_the_first_start_warns_of_an_unregistered_time() {
+    let mut fleet = Fleet::new();
+    fleet.schedule = Schedule::parse("50 2 * * *", "UTC").unwrap();
+    let leaves_out = |fleet: &Fleet| {
+        fleet.ask(&mut fleet.scheduler()).step.warnings.iter().any(|it| it.contains("leaves out"))
+    };
+    assert!(leaves_out(&fleet));
+    fleet.register();
+    assert!(!leaves_out(&fleet));
+}
+
+#[test]
+fn failed_manual_run_can_be_requested_again() {
+    let mut fleet = Fleet::new();
+    fleet.attempt(TONIGHT, Some(Succeeded));
+    fleet.now += HOUR_MS;
+    let key = "2027-01-05T04:00:00";
+    assert_eq!(fleet.request(Some(key)), Err(Code::BadRequest));
+    fleet.request(None).unwrap();
+    assert_eq!(fleet.run(1, MINUTE_MS, Some(Failed)), [0]);
+    fleet.request(Some(key)).unwrap();
+    assert_eq!(fleet.ask(&mut fleet.scheduler()).step.due.unwrap().scheduled_at_ms, ms(TONIGHT) + HOUR_MS);
+    assert_eq!(fleet.run(1, MINUTE_MS, Some(Succeeded)), [0]);
+    assert_eq!(fleet.request(Some(key)), Err(Code::Cooldown));
+}
+
+#[test]
+fn interrupted_request_is_not_offered_once_its_marker_could_have_expired() {
+    for (cron, is_offered) in [("0 3 * * *", true), ("*/5 * * * *", false)] {
+        let mut fleet = Fleet::new();
+        fleet.schedule = Schedule::parse(cron, "UTC").unwrap();
+        fleet.request(None).unwrap();
+        fleet.ran_ms = 3 * HOUR_MS + 2 * MINUTE_MS;
+        fleet.now += fleet.ran_ms;
+        fleet.attempt("2027-01-05T03:00:00", Some(Terminated));
+        assert_eq!(fleet.ask(&mut fleet.scheduler()).step.due.is_some(), is_offered, "{cron}");
+    }
 }
 
 #[test]
 fn nothing_is_offered_again_if_it_may_be_done_or_was_revoked() {
-    let changes: [fn(&mut Fleet); 5] = [
+    let changes: [fn(&mut Fleet); 4] = [
         |it| {
             it.reason = Reason::parse("revoked").ok();
             it.attempt(TONIGHT, Some(Terminated));
         },
-        |it| it.state.taken = vec![TONIGHT.to_owned()],
-        |it| it.state.lacks_room = true,
+        |it| it.state.markers = vec![(TONIGHT.to_owned(), Marker::Done(it.table.next_token()))],
         |it| it.state.revoked = Some(it.state.job.recent()[0].token),
         |it| it.attempt(TONIGHT, Some(Succeeded)),
     ];

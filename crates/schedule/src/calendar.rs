@@ -12,19 +12,17 @@ use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{SignedDuration, Timestamp};
 use lease::{Name, Quoted, RELEASE_COOLDOWN_MAX, ScheduleText};
 
-use super::expression::{self, invalid, unquoted};
-use super::{CATCH_UP_DEFAULT_MS, DAY_MS, HOUR_MS, MINUTE_MS, REMEMBER_MIN_MS, SKEW_MAX_MS};
+use crate::expression::{self, invalid, unquoted};
+use crate::{CATCH_UP_DEFAULT_MS, DAY_MS, HOUR_MS, MINUTE_MS, REMEMBER_MIN_MS, SKEW_MAX_MS};
 
-/// Longer than any accepted gap.
-const SEARCH_MS_MAX: u64 = RELEASE_COOLDOWN_MAX.as_millis() + 2 * DAY_MS;
-/// Every zone's hours begin, and its clocks change, at a multiple of this.
-const QUARTER_MS: u64 = 15 * MINUTE_MS;
+/// More than any accepted gap has.
+const SEARCH_DAYS_MAX: u64 = RELEASE_COOLDOWN_MAX.as_millis() / DAY_MS + 3;
 /// Dates and their days of the week repeat after 28 years.
 const CYCLE_DAYS: u64 = 29 * 366;
 /// Two schedules count as the same if this many of their latest occurrences are.
 const COMPARED_COUNT: usize = 64;
 /// How many following occurrences a plan lists.
-pub(super) const NEXT_COUNT: usize = 3;
+pub(crate) const NEXT_COUNT: usize = 3;
 
 /// A cron expression in a time zone.
 #[derive(Clone, Debug)]
@@ -32,8 +30,10 @@ pub struct Schedule {
     text: ScheduleText,
     pattern: CronPattern,
     zone: TimeZone,
-    /// Whether all hours match. Such a job follows elapsed time when the clocks change.
-    is_hourly: bool,
+    /// The hours that match, in order. If all do, the job follows elapsed time when the clocks change.
+    hours: Vec<i8>,
+    /// The minutes that match, in order.
+    minutes: Vec<i8>,
     /// Consecutive occurrences, oldest first, which need no search. Empty unless it is prepared.
     window: Vec<Occurrence>,
     /// The longest gap, if it is prepared.
@@ -56,17 +56,25 @@ impl Schedule {
             );
             return Err(Problem::new(Code::BadRequest, message).in_field("zone"));
         };
-        let is_hourly = (0..24).all(|hour| pattern.hour_match(hour).unwrap_or(false));
+        let hours = (0..24).filter(|it| pattern.hour_match(*it as u32).unwrap_or(false)).collect();
+        let minutes = (0..60).filter(|it| pattern.minute_match(*it as u32).unwrap_or(false)).collect();
         let text = ScheduleText { cron: normal, zone: name };
-        Ok(Schedule { text, pattern, zone, is_hourly, window: Vec::new(), longest_gap_ms: None })
+        Ok(Schedule { text, pattern, zone, hours, minutes, window: Vec::new(), longest_gap_ms: None })
     }
 
-    pub(crate) fn of(text: &ScheduleText) -> Result<Schedule, Problem> {
+    /// Parses a stored schedule.
+    ///
+    /// # Errors
+    /// As [`Schedule::parse`].
+    pub fn of(text: &ScheduleText) -> Result<Schedule, Problem> {
         Schedule::parse(text.cron.as_str(), text.zone.as_str())
     }
 
     /// Does the searches that plans need around `now`, for callers with any accepted clock.
-    pub(crate) fn prepared(mut self, now: u64) -> Result<Schedule, Problem> {
+    ///
+    /// # Errors
+    /// As [`Schedule::longest_gap_ms`].
+    pub fn prepared(mut self, now: u64) -> Result<Schedule, Problem> {
         self.longest_gap_ms = Some(self.longest_gap_ms()?);
         let first =
             self.until(now.saturating_sub(SKEW_MAX_MS)).nth(1).map_or(now, |it| it.scheduled_at_ms - 1);
@@ -75,7 +83,8 @@ impl Schedule {
         Ok(self)
     }
 
-    pub(crate) fn is_prepared_for(&self, now: u64) -> bool {
+    /// Whether plans at this time need no search.
+    pub fn is_prepared_for(&self, now: u64) -> bool {
         self.position(now).is_some_and(|at| at + NEXT_COUNT < self.window.len())
     }
 
@@ -86,7 +95,7 @@ impl Schedule {
     }
 
     /// Whether the text is this schedule, in any spelling such as `@daily`.
-    pub(crate) fn is_same_as(&self, text: &ScheduleText, now: u64) -> bool {
+    pub fn is_same_as(&self, text: &ScheduleText, now: u64) -> bool {
         let has_same_times = |other: Schedule| {
             let next = self.after(now).next().map_or(now, |it| it.scheduled_at_ms);
             // This spares the search for the usual case, such as UTC and Etc/UTC.
@@ -133,11 +142,19 @@ impl Schedule {
     }
 
     /// The key of a requested run. Its seconds keep it apart from those of scheduled times.
-    pub(super) fn key_with_seconds(&self, at: u64) -> String {
+    pub(crate) fn key_with_seconds(&self, at: u64) -> String {
         instant(at).map_or_else(|| at.to_string(), |now| self.zone.to_datetime(now).to_string())
     }
 
-    pub(crate) fn text(&self) -> &ScheduleText {
+    /// The requested run with this key. In an hour that repeats, it gets the first of the two times.
+    pub(crate) fn find_with_seconds(&self, key: &str) -> Option<Occurrence> {
+        let time = self.zone.to_ambiguous_timestamp(key.parse().ok()?).earlier().ok()?;
+        let at = u64::try_from(time.as_millisecond()).ok()?;
+        (self.key_with_seconds(at) == key).then(|| Occurrence { key: key.to_owned(), scheduled_at_ms: at })
+    }
+
+    /// The normal form, as the table stores it.
+    pub fn text(&self) -> &ScheduleText {
         &self.text
     }
 
@@ -156,9 +173,7 @@ impl Schedule {
         let dates = (0..cycle).zip(successors(Some(Date::constant(2024, 1, 1)), |date| date.tomorrow().ok()));
         let days: Vec<u64> =
             dates.filter(|(_, date)| self.has_day(*date)).map(|(day, _)| day * DAY_MS).collect();
-        let minutes =
-            (0..24 * 60).filter(|it| self.has_hour((it / 60) as i8) && self.has_minute((it % 60) as i8));
-        let times: Vec<u64> = minutes.map(|minute| minute * MINUTE_MS).collect();
+        let times: Vec<u64> = self.times().map(since_midnight).collect();
         let cron = self.text.cron.as_str();
         let (Some(first), Some(last), false) = (times.first(), times.last(), days.is_empty()) else {
             return Err(invalid(cron, "never fires: its months have no such day"));
@@ -184,13 +199,12 @@ impl Schedule {
     pub fn after(&self, time: u64) -> impl Iterator<Item = Occurrence> {
         let mut last = time;
         std::iter::from_fn(move || {
-            let step = |at: &u64| self.stride(*at).map(|stride| at - at % stride + stride);
-            let first = (last - last % MINUTE_MS).checked_add(MINUTE_MS);
             let found = match self.position(last) {
                 Some(at) => self.window[at].clone(),
-                None => successors(first, step)
-                    .take_while(|at| at - last < SEARCH_MS_MAX)
-                    .find_map(|at| self.at(at))?,
+                None => {
+                    successors(self.candidate_after(last - last % MINUTE_MS), |at| self.candidate_after(*at))
+                        .find_map(|at| self.at(at))?
+                }
             };
             last = found.scheduled_at_ms;
             Some(found)
@@ -198,15 +212,12 @@ impl Schedule {
     }
 
     /// The occurrences up to and including a time, newest first.
-    pub(crate) fn until(&self, time: u64) -> impl Iterator<Item = Occurrence> {
+    pub fn until(&self, time: u64) -> impl Iterator<Item = Occurrence> {
         let mut end = time;
         std::iter::from_fn(move || {
-            let step = |at: &u64| at.checked_sub((at % self.stride(*at)?).max(MINUTE_MS));
-            let first = Some(end - end % MINUTE_MS);
             let found = match self.position(end) {
                 Some(at) => self.window[at - 1].clone(),
-                None => successors(first, step)
-                    .take_while(|at| end - at < SEARCH_MS_MAX)
+                None => successors(Some(end - end % MINUTE_MS), |at| self.candidate_before(*at))
                     .find_map(|at| self.at(at))?,
             };
             end = found.scheduled_at_ms.checked_sub(1)?;
@@ -214,41 +225,47 @@ impl Schedule {
         })
     }
 
-    /// No occurrence lies strictly between the two multiples of the result that enclose `at`.
-    fn stride(&self, at: u64) -> Option<u64> {
-        let local = self.zone.to_datetime(instant(at)?);
-        let has_month = |days: i64| {
-            let month = local.saturating_add(SignedDuration::from_hours(24 * days)).month();
-            self.pattern.month_match(month as u32).unwrap_or(false)
-        };
-        if !has_month(-8) && !has_month(8) {
-            return Some(7 * DAY_MS);
-        }
-        let days = [local.date().yesterday().ok()?, local.date(), local.date().tomorrow().ok()?];
-        let has_quarter = || (0..15).any(|it| self.has_minute(local.minute() / 15 * 15 + it));
-        Some(match days.map(|day| self.has_day(day)) {
-            [false, false, false] => 20 * HOUR_MS,
-            [_, true, _] if self.has_hour(local.hour()) && has_quarter() => MINUTE_MS,
-            _ if self.is_empty_hour(at - at % HOUR_MS)? => HOUR_MS,
-            _ => QUARTER_MS,
-        })
+    /// The next whole minute after `at` that may be an occurrence: its local time matches, or the
+    /// clocks change.
+    fn candidate_after(&self, at: u64) -> Option<u64> {
+        let from = at.checked_add(MINUTE_MS)?;
+        let local = self.zone.to_datetime(instant(from)?);
+        let dates = (0..SEARCH_DAYS_MAX).zip(successors(Some(local.date()), |date| date.tomorrow().ok()));
+        let now = (local.hour(), local.minute());
+        let distance = dates.filter(|(_, date)| self.has_day(*date)).find_map(|(days, _)| {
+            let time = self.times().find(|time| days > 0 || *time >= now)?;
+            Some(days * DAY_MS + since_midnight(time) - since_midnight(now))
+        })?;
+        let change = self.zone.following(instant(at)?).next().and_then(|it| whole_minute(it.timestamp()));
+        Some(change.unwrap_or(u64::MAX).min(from + distance))
     }
 
-    /// Whether the hour from `start` has neither a matching local hour nor a change of the clocks.
-    fn is_empty_hour(&self, start: u64) -> Option<bool> {
-        let first = self.zone.to_datetime(instant(start)?);
-        let last = self.zone.to_datetime(instant(start + HOUR_MS - MINUTE_MS)?);
-        let is_steady = last.duration_since(first) == SignedDuration::from_mins(59);
-        Some(is_steady && !self.has_hour(first.hour()) && !self.has_hour(last.hour()))
+    /// Like [`Schedule::candidate_after`], backwards.
+    fn candidate_before(&self, at: u64) -> Option<u64> {
+        let from = at.checked_sub(MINUTE_MS)?;
+        let local = self.zone.to_datetime(instant(from)?);
+        let dates = (0..SEARCH_DAYS_MAX).zip(successors(Some(local.date()), |date| date.yesterday().ok()));
+        let now = (local.hour(), local.minute());
+        let distance = dates.filter(|(_, date)| self.has_day(*date)).find_map(|(days, _)| {
+            let time = self.times().rfind(|time| days > 0 || *time <= now)?;
+            Some(days * DAY_MS + since_midnight(now) - since_midnight(time))
+        })?;
+        let change = self.zone.preceding(instant(at)?).next().and_then(|it| whole_minute(it.timestamp()));
+        change.map(|it| it.min(from)).max(from.checked_sub(distance))
+    }
+
+    /// The hours and minutes that match, in order.
+    fn times(&self) -> impl DoubleEndedIterator<Item = (i8, i8)> {
+        self.hours.iter().flat_map(|hour| self.minutes.iter().map(|minute| (*hour, *minute)))
     }
 
     /// The occurrence at a whole minute. This defines the keys.
-    pub(super) fn at(&self, at: u64) -> Option<Occurrence> {
+    pub(crate) fn at(&self, at: u64) -> Option<Occurrence> {
         let now = instant(at)?;
         let local = self.zone.to_datetime(now);
         let is_repeated = matches!(self.zone.to_ambiguous_timestamp(local).offset(),
             AmbiguousOffset::Fold { after, .. } if after == self.zone.to_offset(now));
-        let scheduled = if self.is_hourly {
+        let scheduled = if self.hours.len() == 24 {
             Some(local).filter(|time| self.matches(*time))?
         } else {
             // If the clocks have just gone forward, this minute also stands for the missing ones.
@@ -262,15 +279,9 @@ impl Schedule {
     }
 
     fn matches(&self, time: DateTime) -> bool {
-        self.has_minute(time.minute()) && self.has_hour(time.hour()) && self.has_day(time.date())
-    }
-
-    fn has_minute(&self, minute: i8) -> bool {
-        self.pattern.minute_match(minute as u32).unwrap_or(false)
-    }
-
-    fn has_hour(&self, hour: i8) -> bool {
-        self.pattern.hour_match(hour as u32).unwrap_or(false)
+        self.minutes.contains(&time.minute())
+            && self.hours.contains(&time.hour())
+            && self.has_day(time.date())
     }
 
     fn has_day(&self, date: Date) -> bool {
@@ -285,12 +296,21 @@ impl Schedule {
 }
 
 /// Whether `--once-each` could have chosen this key at that time, in any zone.
-pub(crate) fn is_key_of_unit(key: &str, at: u64) -> bool {
+pub fn is_key_of_unit(key: &str, at: u64) -> bool {
     let key = key.split_once('T').filter(|_| key.ends_with('Z')).map_or(key, |(day, _)| day);
     let times = [at.saturating_sub(12 * HOUR_MS), at, at.saturating_add(14 * HOUR_MS)];
     let has_key =
         |time: Timestamp| ["%F", "%G-W%V", "%Y-%m"].iter().any(|it| time.strftime(it).to_string() == key);
     times.into_iter().filter_map(instant).any(has_key)
+}
+
+fn since_midnight((hour, minute): (i8, i8)) -> u64 {
+    hour as u64 * HOUR_MS + minute as u64 * MINUTE_MS
+}
+
+/// The first whole minute from a time on. Clocks have changed between minutes only before 1973.
+fn whole_minute(time: Timestamp) -> Option<u64> {
+    Some(u64::try_from(time.as_millisecond()).ok()?.next_multiple_of(MINUTE_MS))
 }
 
 fn instant(unix_ms: u64) -> Option<Timestamp> {

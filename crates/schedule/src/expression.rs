@@ -10,16 +10,16 @@ const NAMES: [&str; 7] = ["@hourly", "@daily", "@midnight", "@weekly", "@monthly
 const LONG_NAMES: &str = "monday tuesday wednesday thursday friday saturday sunday tues thurs january february \
      march april june july august september october november december sept";
 
-pub(super) fn invalid(cron: &str, fault: impl std::fmt::Display) -> Problem {
+pub(crate) fn invalid(cron: &str, fault: impl std::fmt::Display) -> Problem {
     Problem::new(Code::BadRequest, format!("the cron expression {} {fault}", Quoted(cron))).in_field("cron")
 }
 
-pub(super) fn unquoted(text: &str) -> &str {
+pub(crate) fn unquoted(text: &str) -> &str {
     text.trim_matches(|it: char| it.is_whitespace() || "\"'‘’“”\u{feff}".contains(it))
 }
 
 /// Returns the normal form, which has no seconds, and its pattern.
-pub(super) fn parse(cron: &str) -> Result<(Name, CronPattern), Problem> {
+pub(crate) fn parse(cron: &str) -> Result<(Name, CronPattern), Problem> {
     let mut normal = Vec::from_iter(unquoted(cron).split_whitespace())
         .join(" ")
         .to_ascii_lowercase()
@@ -91,7 +91,7 @@ fn without_seconds([second, minute, hour, day, month, weekday]: [&str; 6]) -> Re
 }
 
 /// A warning if Kubernetes reads other days from the normal form.
-pub(super) fn warning(normal: &str) -> Option<String> {
+pub(crate) fn warning(normal: &str) -> Option<String> {
     let [_, _, day, _, weekday] = Vec::from_iter(normal.split(' '))[..] else { return None };
     let days = [day, weekday];
     let differs =

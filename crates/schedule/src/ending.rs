@@ -1,0 +1,93 @@
+//! Tells from its report and its grant how an attempt has ended, and when.
+
+use lease::job_records::GrantEnd;
+use lease::{Attempt, AttemptOutcome};
+
+use crate::planted::Bug;
+use crate::state::Ledger;
+
+/// How an attempt has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Success,
+    /// An error, or the time limit.
+    Failure,
+    /// The work has outlasted its expired grant, as when it blocks its event loop.
+    Overrun,
+    /// Its process was asked to stop.
+    Shutdown,
+    Revoke,
+    /// Any other end, such as a crash or an outage. A running attempt has this too, because its
+    /// standbys wait for a crash.
+    Loss,
+}
+
+/// When an attempt ran, on the members' wall clock. A runner's own may be minutes off.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Period {
+    pub(crate) start_ms: u64,
+    /// The present while it runs. Its start if it was lost below cluster version 13.
+    pub(crate) end_ms: u64,
+}
+
+impl Ledger<'_> {
+    /// `earlier` are the occurrence's attempts before this one.
+    pub(crate) fn ending(&self, attempt: &Attempt, earlier: &[&Attempt]) -> Ending {
+        match attempt.report.end.map(|end| end.outcome) {
+            Some(AttemptOutcome::Succeeded) => Ending::Success,
+            _ if self.is_revoked(attempt) => Ending::Revoke,
+            Some(AttemptOutcome::Failed | AttemptOutcome::TimedOut) => Ending::Failure,
+            _ if self.has_overrun(attempt) => Ending::Overrun,
+            None => Ending::Loss,
+            Some(_) => match self.reason(attempt) {
+                Some("shutdown") => Ending::Shutdown,
+                // Runners of 0.1.3 give no reason. A process shuts down only once.
+                None if earlier.iter().all(|it| it.holder != attempt.holder) => Ending::Shutdown,
+                _ => Ending::Loss,
+            },
+        }
+    }
+
+    pub(crate) fn period(&self, attempt: &Attempt) -> Period {
+        let reported_ms = self.details(attempt).map_or(attempt.report.started_at_ms, |it| it.reported_at_ms);
+        if let Some(end) = attempt.report.end {
+            return Period { start_ms: reported_ms.saturating_sub(end.ran_ms), end_ms: reported_ms };
+        }
+        let end_ms = match self.grant_end(attempt) {
+            _ if self.state.is_running(attempt) => self.clock_ms,
+            Some(GrantEnd::Expired { held_ms }) => reported_ms.saturating_add(held_ms),
+            _ => reported_ms,
+        };
+        Period { start_ms: reported_ms, end_ms }
+    }
+
+    pub(crate) fn has_overrun(&self, attempt: &Attempt) -> bool {
+        let (Some(end), Some(GrantEnd::Expired { held_ms })) = (attempt.report.end, self.grant_end(attempt))
+        else {
+            return false;
+        };
+        end.outcome == AttemptOutcome::Terminated && end.ran_ms > held_ms && !Bug::OverrunIsLoss.is_planted()
+    }
+
+    /// Whether it is from below cluster version 12, so that a revoke looks like a crash.
+    pub(crate) fn is_from_old_cluster(&self, attempt: &Attempt) -> bool {
+        self.grant_end(attempt) == Some(GrantEnd::Unknown) && !Bug::OldEndIsInterruption.is_planted()
+    }
+
+    pub(crate) fn reason(&self, attempt: &Attempt) -> Option<&str> {
+        Some(self.details(attempt)?.reason.as_ref()?.as_str())
+    }
+
+    fn is_revoked(&self, attempt: &Attempt) -> bool {
+        let is_noted =
+            self.grant_end(attempt) == Some(GrantEnd::Revoked) && !Bug::RevokeForgotten.is_planted();
+        let is_terminated = attempt.report.end.is_none_or(|end| end.outcome == AttemptOutcome::Terminated);
+        // Cluster version 12 notes no revoke.
+        let has_trace = self.state.revoked == Some(attempt.token) || self.reason(attempt) == Some("revoked");
+        is_noted || (is_terminated && has_trace)
+    }
+
+    fn grant_end(&self, attempt: &Attempt) -> Option<GrantEnd> {
+        self.record.grant_ends.get(&attempt.token).copied()
+    }
+}

@@ -1,0 +1,139 @@
+//! Folds the attempts of an occurrence into its state. Plans, verdicts and the job's page all start
+//! from that state. A request for a run begins a new count.
+
+use lease::Attempt;
+
+use crate::backoff::Backoff;
+use crate::ending::{Ending, Period};
+use crate::planted::Bug;
+use crate::state::Ledger;
+
+/// The state of an occurrence. Any limit may have given it up besides: see `limits`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// No attempt has begun.
+    #[default]
+    Due,
+    Running,
+    Succeeded,
+    /// The last attempt ended with a shutdown or a loss.
+    Interrupted,
+    /// It ended with a failure or an overrun.
+    Failed,
+    /// A wait for the job's lease has timed out, or the last attempt is from below cluster version 12.
+    Tried,
+    /// An operator has revoked the last attempt, or paused the job after it.
+    Stopped,
+}
+
+/// How far an occurrence has come.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress<'a> {
+    pub(crate) phase: Phase,
+    /// Whether a request asks for it. The other fields then omit the attempts before that.
+    pub(crate) is_requested: bool,
+    /// The last attempt that has begun.
+    pub(crate) last: Option<LastAttempt<'a>>,
+    /// The failures and overruns.
+    pub(crate) failures: u32,
+    /// Counts a running attempt as lost.
+    pub(crate) backoff: Backoff,
+    /// The same, if each failure is a loss too.
+    pub(crate) restart_backoff: Backoff,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastAttempt<'a> {
+    pub(crate) attempt: &'a Attempt,
+    pub(crate) ending: Ending,
+    pub(crate) period: Period,
+}
+
+impl<'a> Progress<'a> {
+    fn add(&mut self, last: LastAttempt<'a>) {
+        let since = |previous: LastAttempt<'_>| last.period.start_ms.saturating_sub(previous.period.start_ms);
+        let gap_ms = self.last.map_or(u64::MAX, since);
+        self.backoff.add(last.ending, gap_ms);
+        self.restart_backoff
+            .add(if last.ending == Ending::Failure { Ending::Loss } else { last.ending }, gap_ms);
+        // The summary has counted the reported failures.
+        if last.ending == Ending::Overrun {
+            self.failures = self.failures.saturating_add(1);
+        }
+        self.last = Some(last);
+    }
+}
+
+impl Ledger<'_> {
+    pub(crate) fn progress(&self, key: &str) -> Progress<'_> {
+        let request = self.request_for(key);
+        let mut progress =
+            self.fold(key, request.map_or((0, 0), |it| (it.attempts_before, it.failures_before)));
+        progress.is_requested = request.is_some();
+        let has_succeeded = match request {
+            Some(request) if request.is_again => {
+                self.attempts_since(key, request.attempts_before).iter().any(|it| it.has_succeeded())
+            }
+            _ => self.has_succeeded(key),
+        };
+        progress.phase = match progress.last {
+            _ if has_succeeded => Phase::Succeeded,
+            Some(last) => self.phase_after(last),
+            None if request.is_none() && self.record.summary(key).is_some() => Phase::Tried,
+            None => Phase::Due,
+        };
+        progress
+    }
+
+    /// Omits that many of the first attempts, and of the first failures.
+    fn fold(&self, key: &str, (attempts_before, failures_before): (u32, u32)) -> Progress<'_> {
+        let Some(summary) = self.record.summary(key) else { return Progress::default() };
+        let attempts = self.attempts_since(key, attempts_before);
+        let failures = summary.failures.saturating_sub(failures_before);
+        let endings =
+            Vec::from_iter(attempts.iter().enumerate().map(|(at, it)| self.ending(it, &attempts[..at])));
+        // Other attempts of the job may have displaced the oldest ones.
+        let displaced =
+            summary.attempts.saturating_sub(attempts_before).saturating_sub(attempts.len() as u32);
+        let displaced_failures =
+            failures.saturating_sub(endings.iter().filter(|it| **it == Ending::Failure).count() as u32);
+        let mut progress = Progress {
+            failures,
+            backoff: Backoff::after_losses(displaced.saturating_sub(displaced_failures)),
+            restart_backoff: Backoff::after_losses(displaced),
+            ..Progress::default()
+        };
+        for (attempt, ending) in attempts.into_iter().zip(endings) {
+            progress.add(LastAttempt { attempt, ending, period: self.period(attempt) });
+        }
+        progress
+    }
+
+    /// The retained attempts of an occurrence after its first `skipped`, oldest first.
+    fn attempts_since(&self, key: &str, skipped: u32) -> Vec<&Attempt> {
+        let Some(summary) = self.record.summary(key) else { return Vec::new() };
+        let earlier = self.state.job.recent().iter().filter(|it| {
+            it.token < summary.last.token
+                && it.report.occurrence.as_str() == key
+                && !it.report.is_under_marker()
+        });
+        let count = summary.attempts.saturating_sub(skipped) as usize;
+        let mut attempts = Vec::from_iter([&summary.last].into_iter().chain(earlier).take(count));
+        attempts.reverse();
+        attempts
+    }
+
+    fn phase_after(&self, last: LastAttempt<'_>) -> Phase {
+        match last.ending {
+            Ending::Success => Phase::Succeeded,
+            Ending::Revoke => Phase::Stopped,
+            _ if self.is_from_old_cluster(last.attempt) => Phase::Tried,
+            _ if self.state.is_running(last.attempt) => Phase::Running,
+            _ if self.was_paused_since(last.period.end_ms) && !Bug::ResumeRetries.is_planted() => {
+                Phase::Stopped
+            }
+            Ending::Failure | Ending::Overrun => Phase::Failed,
+            Ending::Shutdown | Ending::Loss => Phase::Interrupted,
+        }
+    }
+}

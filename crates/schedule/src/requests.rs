@@ -1,0 +1,85 @@
+//! Decides how long a request for a run lasts, and describes it.
+
+use api::calls::{DroppedRequest, RequestedRun};
+use lease::job_records::RunRequest;
+
+use crate::planted::Bug;
+use crate::state::Ledger;
+use crate::{POLL_MAX_MS, REMEMBER_MIN_MS, SKEW_MAX_MS};
+
+/// How long a request waits for a scheduler. It outlasts two of their longest sleeps.
+const WAIT_MS: u64 = 3 * POLL_MAX_MS;
+/// How long a request that has begun waits for its next attempt. It ends before the marker of an
+/// unreported success can.
+const RETRY_MS: u64 = REMEMBER_MIN_MS - SKEW_MAX_MS;
+
+impl Ledger<'_> {
+    /// The request, unless it has expired.
+    pub(crate) fn request(&self) -> Option<&RunRequest> {
+        self.record.request.as_ref().filter(|it| {
+            let last = self.record.summary(it.occurrence.as_str()).filter(|_| self.record.has_begun(it));
+            let expiry = match last {
+                Some(summary) => {
+                    self.period(&summary.last).end_ms.saturating_add(RETRY_MS.min(self.state.cooldown_max_ms))
+                }
+                None => self.expiry(it.at_ms),
+            };
+            it.at_ms <= self.clock_ms + SKEW_MAX_MS && self.clock_ms < expiry
+        })
+    }
+
+    pub(crate) fn request_for(&self, key: &str) -> Option<&RunRequest> {
+        self.request().filter(|it| it.occurrence.as_str() == key)
+    }
+
+    /// The request that no scheduler has taken yet.
+    pub(crate) fn waiting_request(&self) -> Option<&RunRequest> {
+        self.request().filter(|it| !self.record.has_begun(it) && !self.is_needless(it))
+    }
+
+    /// When a request of this time expires, unless a scheduler has taken it. Its wait begins after
+    /// the runs in its way. Later runs do not count, or a frequent job would keep it for ever.
+    pub(crate) fn expiry(&self, at_ms: u64) -> u64 {
+        let wait_ms = WAIT_MS.min(self.state.cooldown_max_ms);
+        let periods = self.state.job.recent().iter().map(|it| self.period(it));
+        let in_the_way = periods.filter(|it| {
+            it.start_ms < at_ms.saturating_add(wait_ms) && !Bug::RequestExpiresDuringRun.is_planted()
+        });
+        in_the_way.map(|it| it.end_ms.min(self.clock_ms)).fold(at_ms, u64::max).saturating_add(wait_ms)
+    }
+
+    /// Whether its key has succeeded while the request was on its way.
+    fn is_needless(&self, request: &RunRequest) -> bool {
+        !request.is_again && self.has_succeeded(request.occurrence.as_str())
+    }
+
+    pub(crate) fn describe_request(&self, request: &RunRequest, poll_ms: u64) -> RequestedRun {
+        let mut reply = RequestedRun::default();
+        reply.key = request.occurrence.to_string();
+        reply.by = request.by.as_str().to_owned();
+        reply.at_ms = request.at_ms;
+        reply.expires_at_ms = self.expiry(request.at_ms);
+        reply.attempts_before = request.attempts_before;
+        reply.poll_ms = poll_ms;
+        reply
+    }
+
+    /// The remembered requests for which no run has begun, or will. Newest first.
+    pub(crate) fn dropped_requests(&self) -> impl Iterator<Item = DroppedRequest> {
+        let expired =
+            self.record.request.iter().filter(|it| !self.record.has_begun(it) && self.request().is_none());
+        let earlier = self.record.earlier_requests.iter().filter(|it| !it.has_begun);
+        let all = expired.map(|it| (it, None)).chain(earlier.map(|it| (&it.request, it.withdrawn_at_ms)));
+        all.filter(|(it, _)| !self.is_needless(it) && !Bug::DroppedRequestsHidden.is_planted()).map(
+            |(request, withdrawn_at_ms)| {
+                let is_withdrawn = withdrawn_at_ms.is_some_and(|at| at < self.expiry(request.at_ms));
+                let mut dropped = DroppedRequest::default();
+                dropped.key = request.occurrence.to_string();
+                dropped.by = request.by.as_str().to_owned();
+                dropped.at_ms = request.at_ms;
+                dropped.state = if is_withdrawn { "withdrawn" } else { "expired" }.to_owned();
+                dropped
+            },
+        )
+    }
+}

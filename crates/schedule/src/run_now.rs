@@ -1,0 +1,178 @@
+//! Decides whether a job can be run now, and under which key.
+
+use api::calls::RequestedRun;
+use api::wire::{Code, Occurrence, Problem, Span};
+use lease::job_records::{JobChange, RunRequest};
+use lease::{Name, Quoted, RUN_REQUESTS_SINCE, Reason, Token};
+
+use crate::Schedule;
+use crate::planted::Bug;
+use crate::state::{Ledger, Marker};
+
+/// A call for a run, as the server has parsed it.
+#[derive(Clone, Debug)]
+pub struct RunOrder {
+    /// The job's name.
+    pub name: String,
+    /// The key to run, in its [normal form](Schedule::normal_key). `None` for a new one.
+    pub key: Option<String>,
+    /// The principal.
+    pub by: Reason,
+    /// The caller's id for the request.
+    pub id: Option<Reason>,
+    /// Whether to run `key` even if it is done.
+    pub again: bool,
+}
+
+/// What the server does for a [`RunOrder`], in the order of these fields.
+#[derive(Clone, Debug)]
+pub struct RunDecision {
+    /// The request to store. `None` if the job already has it.
+    pub change: Option<JobChange>,
+    /// The grant of the marker whose cooldown must end.
+    pub cooldown: Option<Token>,
+    /// The reply.
+    pub reply: RequestedRun,
+}
+
+impl Ledger<'_> {
+    /// The job's schedule, without which it can be neither run now nor paused.
+    ///
+    /// # Errors
+    /// `not_found`.
+    pub fn schedule(&self, name: &str) -> Result<Schedule, Problem> {
+        let Some(registration) = &self.record.registration else {
+            let message = format!(
+                "no job {} with a schedule is known in this namespace. Nothing was done; `tenure jobs` lists the \
+                 jobs. A job gets its schedule from --cron, or from a library's `schedule`",
+                Quoted(name)
+            );
+            return Err(Problem::new(Code::NotFound, message).in_field("name"));
+        };
+        Schedule::of(&registration.schedule)
+    }
+
+    /// Decides on a call for a run. The state must have the marker of its key.
+    ///
+    /// # Errors
+    /// The job is unknown or paused, another request waits, or the key cannot be repeated.
+    pub fn decide_run(&self, order: &RunOrder, poll_ms: u64) -> Result<RunDecision, Problem> {
+        if let Some(request) = self.request_with_id(order) {
+            return Ok(self.stored(request, poll_ms));
+        }
+        let schedule = self.schedule(&order.name)?;
+        let refuse = |code, why: String| {
+            Problem::new(code, format!("job {} was not started: {why}", Quoted(&order.name)))
+        };
+        if let Some(pause) = self.record.paused() {
+            let why = format!("{} has paused it. Resume it first", Quoted(pause.by.as_str()));
+            return Err(refuse(Code::BadRequest, why));
+        }
+        let occurrence = match &order.key {
+            Some(key) => self
+                .repeatable(&schedule, key, order.again)
+                .map_err(|(code, why)| refuse(code, why).in_field("key"))?,
+            None => self.new_occurrence(&schedule),
+        };
+        let Some(waiting) = self.waiting_request() else {
+            return self.new_request(order, occurrence, poll_ms);
+        };
+        let key = waiting.occurrence.as_str();
+        let is_same_key = key == occurrence.key && (waiting.is_again || !order.again);
+        if is_same_key || (order.key.is_none() && schedule.find(key).is_none()) {
+            return Ok(self.stored(waiting, poll_ms));
+        }
+        let why = format!(
+            "the request for {key} still waits for a scheduler, and a job has one at a time. To withdraw it, \
+             pause and resume the job"
+        );
+        Err(refuse(Code::Held, why))
+    }
+
+    fn request_with_id(&self, order: &RunOrder) -> Option<&RunRequest> {
+        let id = order.id.as_ref().filter(|_| !Bug::RequestIdIgnored.is_planted())?;
+        let earlier = self.record.earlier_requests.iter().map(|it| &it.request);
+        self.record.request.iter().chain(earlier).find(|it| it.id.as_ref() == Some(id))
+    }
+
+    fn stored(&self, request: &RunRequest, poll_ms: u64) -> RunDecision {
+        // The first call may have failed between its two steps.
+        let repeats_success = request.is_again && self.waiting_request() == Some(request);
+        let cooldown = self.cooldown(request.occurrence.as_str()).filter(|_| repeats_success);
+        RunDecision { change: None, cooldown, reply: self.describe_request(request, poll_ms) }
+    }
+
+    fn new_request(&self, order: &RunOrder, due: Occurrence, poll_ms: u64) -> Result<RunDecision, Problem> {
+        let Occurrence { key, scheduled_at_ms } = due;
+        let occurrence = Name::parse(&key).map_err(|why| Problem::new(Code::BadName, why.to_string()))?;
+        let by = order.by.clone();
+        let request = self.record.new_request(occurrence.clone(), scheduled_at_ms, by.clone(), self.clock_ms);
+        let change =
+            if self.state.cluster_version < RUN_REQUESTS_SINCE || Bug::RequestsNotOrdered.is_planted() {
+                JobChange::Run { occurrence, scheduled_at_ms, by }
+            } else {
+                let follows = self.record.request_count;
+                JobChange::Request {
+                    occurrence,
+                    scheduled_at_ms,
+                    by,
+                    id: order.id.clone(),
+                    is_again: order.again,
+                    follows,
+                }
+            };
+        let cooldown = self.cooldown(&key).filter(|_| order.again);
+        Ok(RunDecision { change: Some(change), cooldown, reply: self.describe_request(&request, poll_ms) })
+    }
+
+    fn cooldown(&self, key: &str) -> Option<Token> {
+        if let Marker::Done(token) = self.state.marker(key) { Some(token) } else { None }
+    }
+
+    fn new_occurrence(&self, schedule: &Schedule) -> Occurrence {
+        let mut at = self.clock_ms - self.clock_ms % 1_000;
+        while self.record.summary(&schedule.key_with_seconds(at)).is_some() {
+            at += 1_000;
+        }
+        Occurrence { key: schedule.key_with_seconds(at), scheduled_at_ms: at }
+    }
+
+    /// The past occurrence with this key. Without `again`, it must be certain that it is not done.
+    fn repeatable(&self, schedule: &Schedule, key: &str, again: bool) -> Result<Occurrence, (Code, String)> {
+        let summary = self.record.summary(key);
+        let scheduled = schedule.find(key).filter(|it| it.scheduled_at_ms <= self.clock_ms);
+        let Some(occurrence) = scheduled.or_else(|| summary.and_then(|_| schedule.find_with_seconds(key)))
+        else {
+            let latest = schedule.until(self.clock_ms).next().unwrap_or_default().key;
+            let why = format!(
+                "{} is no past time of its schedule, and no key of a recent run. Give a key such as {latest}, or none",
+                Quoted(key)
+            );
+            return Err((Code::BadRequest, why));
+        };
+        let marker = self.state.marker(key);
+        if summary.is_some_and(|it| self.state.is_running(&it.last)) {
+            return Err((Code::Held, format!("{key} is running. Wait for its end")));
+        }
+        if marker == Marker::Taken {
+            return Err((Code::Cooldown, format!("a runner has just taken {key}. Wait for its end")));
+        }
+        if again {
+            return Ok(occurrence);
+        }
+        if self.has_succeeded(key) || marker != Marker::Free {
+            let why = format!("{key} is done. To repeat it, add --again; for an extra run, give no key");
+            return Err((Code::Cooldown, why));
+        }
+        let at = occurrence.scheduled_at_ms;
+        let remember = schedule.remember_ms(at, None).min(self.state.cooldown_max_ms);
+        if self.clock_ms >= at + remember {
+            let why = format!(
+                "{key} may have succeeded, because its marker lasts only {}. To run it anyway, add --again",
+                Span(remember)
+            );
+            return Err((Code::BadRequest, why));
+        }
+        Ok(occurrence)
+    }
+}

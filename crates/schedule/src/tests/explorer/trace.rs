@@ -1,0 +1,116 @@
+//! What has really happened in a night. All times are true ones, whatever a clock says.
+
+use std::fmt;
+
+use api::wire::Occurrence;
+
+/// The record of one night, with the runs of the earlier ones.
+#[derive(Default)]
+pub(super) struct Trace {
+    /// The night's occurrence.
+    pub(super) tonight: Occurrence,
+    /// The cluster version at the night's start.
+    pub(super) version: u32,
+    /// In the order of their starts.
+    pub(super) runs: Vec<Run>,
+    /// The position of the night's first run.
+    pub(super) first_run: usize,
+    /// The requests that got a positive answer, in all nights.
+    pub(super) requests: Vec<Request>,
+    /// The start and the end of each pause, in all nights.
+    pub(super) pauses: Vec<(u64, u64)>,
+    /// When a run that cron had started exited with 0, because it was too late.
+    pub(super) late_exits: Vec<u64>,
+    /// Each scheduler that a full namespace has refused the night's occurrence, and the last time of that.
+    pub(super) refusals: Vec<(usize, u64)>,
+    /// Whether a scheduler got offers in a tight loop.
+    pub(super) has_spun: bool,
+}
+
+/// One start of the job's work.
+#[derive(Clone, Debug)]
+pub(super) struct Run {
+    pub(super) key: String,
+    pub(super) process: usize,
+    pub(super) process_start: u64,
+    pub(super) is_cron: bool,
+    pub(super) is_canary: bool,
+    /// Whether its runner asked for a verdict.
+    pub(super) has_asked: bool,
+    /// The runner's limit on attempts.
+    pub(super) attempts: Option<u32>,
+    /// When its runner got the occurrence, and began to wait for the leases.
+    pub(super) offer: u64,
+    pub(super) start: u64,
+    pub(super) version: u32,
+    /// Whether the table has refused one of its reports, or the network has lost one.
+    pub(super) lacks_report: bool,
+    /// `None` while it runs.
+    pub(super) end: Option<(u64, End)>,
+    /// The cluster version at its end.
+    pub(super) end_version: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    Success,
+    Failure,
+    /// It continued after its grant had expired.
+    Overrun,
+    Shutdown,
+    Outage,
+    Revoke,
+    Death,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Request {
+    /// A repeated call has the same number.
+    pub(super) caller: usize,
+    pub(super) key: String,
+    pub(super) again: bool,
+    pub(super) at: u64,
+    pub(super) version: u32,
+}
+
+impl Run {
+    /// How it had ended by a time.
+    pub(super) fn end_by(&self, time: u64) -> Option<End> {
+        self.end.filter(|it| it.0 <= time).map(|it| it.1)
+    }
+
+    pub(super) fn ended(&self, how: End) -> bool {
+        self.end.is_some_and(|it| it.1 == how)
+    }
+}
+
+impl Trace {
+    pub(super) fn runs_of<'a>(&'a self, key: &'a str) -> impl DoubleEndedIterator<Item = &'a Run> + Clone {
+        self.runs.iter().filter(move |it| it.key == key)
+    }
+
+    pub(super) fn was_paused_at(&self, time: u64) -> bool {
+        self.pauses.iter().any(|(start, end)| (*start..=*end).contains(&time))
+    }
+}
+
+/// Times are seconds after the scheduled one.
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let time = |ms: u64| (ms as f64 - self.tonight.scheduled_at_ms as f64) / 1e3;
+        writeln!(f, "{} at version {}", self.tonight.key, self.version)?;
+        for run in self.runs.iter().skip(self.first_run.saturating_sub(2)).take(40) {
+            let Run { key, process, is_cron, has_asked, lacks_report, .. } = run;
+            let times = [run.process_start, run.offer, run.start].map(time);
+            let end = run.end.map(|(at, how)| (time(at), how));
+            writeln!(
+                f,
+                "{key} by {process} {times:?} {end:?} cron={is_cron} asked={has_asked} unreported={lacks_report}"
+            )?;
+        }
+        for request in &self.requests {
+            writeln!(f, "request {} of {} at {}", request.caller, request.key, time(request.at))?;
+        }
+        Ok(())
+    }
+}
