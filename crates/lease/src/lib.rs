@@ -28,7 +28,7 @@
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `name_prefix`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
-//! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `attempt`, `jobs`, [`job_records`] | the state |
+//! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `attempt`, `jobs`, `job_grants`, [`job_records`] | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
@@ -51,6 +51,7 @@ mod event;
 mod expiry;
 mod history;
 mod invitation;
+mod job_grants;
 pub mod job_records;
 mod jobs;
 mod key_reads;

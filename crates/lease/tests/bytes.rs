@@ -179,6 +179,10 @@ fn job_change() -> BoxedStrategy<Box<JobChange>> {
         Just(JobChange::Resume),
         (text(Name::parse), any::<u64>(), text(Reason::parse))
             .prop_map(|(occurrence, scheduled_at_ms, by)| JobChange::Run { occurrence, scheduled_at_ms, by }),
+        (text(Name::parse), text(Reason::parse), option::of(text(Reason::parse)), any::<(u64, bool, u64)>())
+            .prop_map(|(occurrence, by, id, (scheduled_at_ms, is_again, follows))| {
+                JobChange::Request { occurrence, scheduled_at_ms, by, id, is_again, follows }
+            }),
     ]
     .prop_map(Box::new)
     .boxed()

@@ -13,13 +13,13 @@ const NOW_MS: u64 = 1_798_761_600_000;
 const RECORDS: u8 = 13;
 
 /// A table with one job of interest.
-struct Rig {
-    table: Table,
+pub(crate) struct Rig {
+    pub(crate) table: Table,
     key: Key,
 }
 
 impl Rig {
-    fn at(cluster_version: u32) -> Rig {
+    pub(crate) fn at(cluster_version: u32) -> Rig {
         let mut rig = Rig { table: Table::new(0), key: name("a") };
         rig.apply(upgrade(0, cluster_version));
         rig
@@ -31,12 +31,12 @@ impl Rig {
         rig
     }
 
-    fn apply(&mut self, command: Command) {
+    pub(crate) fn apply(&mut self, command: Command) {
         assert_eq!(self.table.predict_refusal(self.table.now(), &command), None);
         apply(&mut self.table, 0, vec![command]);
     }
 
-    fn change(&mut self, at_ms: u64, change: JobChange) {
+    pub(crate) fn change(&mut self, at_ms: u64, change: JobChange) {
         self.apply(Command::ChangeJob { key: self.key.clone(), at_ms, change: Box::new(change) });
     }
 
@@ -53,7 +53,7 @@ impl Rig {
         token
     }
 
-    fn attempt(&mut self, report: Report) -> Token {
+    pub(crate) fn attempt(&mut self, report: Report) -> Token {
         let token = self.grant();
         self.apply(Command::Report { token, report });
         token
@@ -72,7 +72,7 @@ impl Rig {
     }
 
     /// The job's record. It must survive a snapshot.
-    fn record(&self) -> JobRecord {
+    pub(crate) fn record(&self) -> JobRecord {
         assert!(thaw(&sections(&self.table)).unwrap().jobs() == self.table.jobs());
         self.table.jobs().get(&self.key.namespace, self.key.name.as_str()).unwrap().record().into_owned()
     }
@@ -91,7 +91,7 @@ pub(crate) fn schedule(text: &str) -> ScheduleText {
     ScheduleText { cron: Name::parse(text).unwrap(), zone: Name::parse(text).unwrap() }
 }
 
-fn register(text: &str) -> JobChange {
+pub(crate) fn register(text: &str) -> JobChange {
     JobChange::Register { schedule: schedule(text), is_respelled: false }
 }
 
@@ -107,11 +107,23 @@ pub(crate) fn request(key: &str) -> JobChange {
     }
 }
 
-fn started(key: &str) -> Report {
+/// A request of cluster version 13, whose id is the start of its key.
+pub(crate) fn following(key: &str, follows: u64) -> JobChange {
+    JobChange::Request {
+        occurrence: Name::parse(key).unwrap(),
+        scheduled_at_ms: 7,
+        by: Reason::parse(key).unwrap(),
+        id: Reason::parse(&key[..key.len().min(REQUEST_ID_BYTES_MAX)]).ok(),
+        is_again: follows % 2 == 1,
+        follows,
+    }
+}
+
+pub(crate) fn started(key: &str) -> Report {
     Report { occurrence: Name::parse(key).unwrap(), started_at_ms: NOW_MS, end: None, schedule: None }
 }
 
-fn ended(key: &str, outcome: AttemptOutcome) -> Report {
+pub(crate) fn ended(key: &str, outcome: AttemptOutcome) -> Report {
     Report { end: Some(AttemptEnd { outcome, ran_ms: 3, exit_code: Some(1) }), ..started(key) }
 }
 
@@ -124,11 +136,11 @@ fn scheduled(minute: usize, outcome: AttemptOutcome) -> Report {
     Report { schedule: Some(Box::new(schedule("@daily"))), ..ended(&time(minute), outcome) }
 }
 
-/// Adds a job with a registration, a pause, a request and a reason.
+/// Adds a job with a registration, a pause, two requests and a reason.
 pub(crate) fn with_record(table: Table) -> Table {
     let mut rig = Rig { table, key: name("b8") };
     rig.detailed_attempt("k", Failed);
-    for change in [register("c"), pause("p"), JobChange::Resume, request("k")] {
+    for change in [register("c"), pause("p"), JobChange::Resume, request("k"), following("l", 1)] {
         rig.change(1, change);
     }
     rig.table
@@ -273,7 +285,7 @@ fn registrations_count_against_the_limit_on_jobs() {
 #[test]
 fn largest_record_fits_behind_a_full_section() {
     let long = |number: usize| format!("{number:0NAME_BYTES_MAX$}");
-    let mut rig = Rig::at(JOB_RECORDS_SINCE);
+    let mut rig = Rig::at(CLUSTER_VERSION_KNOWN);
     rig.key.namespace = Namespace::parse(&"n".repeat(NAMESPACE_BYTES_MAX)).unwrap();
     rig.key.name = Name::parse(&long(0)).unwrap();
     rig.change(1, register(&long(0)));
@@ -286,9 +298,12 @@ fn largest_record_fits_behind_a_full_section() {
         rig.change(1, pause(&long(0)));
         rig.change(1, JobChange::Resume);
     }
-    rig.change(1, request(&long(0)));
+    for number in 0..20 {
+        rig.change(1, following(&long(0), number));
+    }
     assert!(rig.record().details.len() >= JOB_ATTEMPTS_MAX + JOB_OCCURRENCES_MAX - 1);
-    let largest = rig.record_sections()[0].len();
+    // Each of those attempts may also have the end of its grant.
+    let largest = rig.record_sections()[0].len() + rig.record().details.len() * (8 + 1 + 8);
 
     for number in 0..500 {
         rig.key = name(&format!("a{number}"));

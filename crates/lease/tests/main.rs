@@ -9,6 +9,7 @@ mod bytes;
 mod credentials;
 mod growth;
 mod job_records;
+mod job_requests;
 mod jobs;
 mod keys;
 mod lineage;

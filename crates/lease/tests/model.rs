@@ -13,7 +13,7 @@ use proptest::test_runner::Config;
 use proptest_state_machine::{ReferenceStateMachine, StateMachineTest, prop_state_machine};
 use twin::Twin;
 
-use crate::job_records::{pause, request, schedule};
+use crate::job_records::{following, pause, request, schedule};
 use crate::snapshot_bytes::{claimed, name, upgrade};
 
 const SECOND: u64 = 1_000_000_000;
@@ -164,7 +164,7 @@ fn job_command(token: BoxedStrategy<Token>, key: BoxedStrategy<Key>) -> BoxedStr
     });
     let register = (select(&["c", "d"]), any::<bool>())
         .prop_map(|(text, is_respelled)| JobChange::Register { schedule: schedule(text), is_respelled });
-    let change = prop_oneof![1 => register, 3 => select(vec![pause("p"), JobChange::Resume, request("k")])];
+    let change = prop_oneof![1 => register, 3 => select(vec![pause("p"), JobChange::Resume, request("k")]), 2 => (0..3u64).prop_map(|it| following("k", it))];
     prop_oneof![
         (token.clone(), report()).prop_map(|(token, report)| Command::Report { token, report }),
         (token, report(), details).prop_map(|(token, report, details)| Command::ReportAttempt {
@@ -184,14 +184,17 @@ fn job_command(token: BoxedStrategy<Token>, key: BoxedStrategy<Key>) -> BoxedStr
 /// Commands for one job, around an upgrade. The mix of all commands rarely reports an attempt twice.
 fn life_of_a_job() -> impl Strategy<Value = Vec<Command>> {
     let command = job_command((1..=8u64).prop_map(Token::from_u64).boxed(), Just(name("a")).boxed());
-    (proptest::collection::vec(command, 20..60), 0..20usize).prop_map(|(mut commands, upgrade_at)| {
-        commands.insert(upgrade_at, upgrade(1, JOB_RECORDS_SINCE));
-        let grants = (1..=8).flat_map(|number| {
-            let claim = Claim { seq: Seq(number), ..claimed("a", 10).claims()[0].clone() };
-            [Command::Claim(claim), Command::Release { token: Token::from_u64(number) }]
-        });
-        grants.chain([upgrade(0, JOB_RECORDS_SINCE - 1)]).chain(commands).collect()
-    })
+    (proptest::collection::vec(command, 20..60), 0..20usize, 0..40usize).prop_map(
+        |(mut commands, first, second)| {
+            commands.insert(first, upgrade(1, JOB_RECORDS_SINCE));
+            commands.insert(commands.len().min(first + 1 + second), upgrade(2, RUN_REQUESTS_SINCE));
+            let grants = (1..=8).flat_map(|number| {
+                let claim = Claim { seq: Seq(number), ..claimed("a", 10).claims()[0].clone() };
+                [Command::Claim(claim), Command::Release { token: Token::from_u64(number) }]
+            });
+            grants.chain([upgrade(0, JOB_RECORDS_SINCE - 1)]).chain(commands).collect()
+        },
+    )
 }
 
 fn claim_all() -> impl Strategy<Value = ClaimAll> {

@@ -200,7 +200,7 @@ pub(crate) fn job_counter(command: &Command, outcome: &Outcome) -> Option<Counte
             JobChange::Register { .. } => Some(Counter::JobRegistered),
             JobChange::Pause { .. } => Some(Counter::JobPaused),
             JobChange::Resume => Some(Counter::JobResumed),
-            JobChange::Run { .. } => Some(Counter::JobRequested),
+            JobChange::Run { .. } | JobChange::Request { .. } => Some(Counter::JobRequested),
             _ => None,
         },
         _ => None,

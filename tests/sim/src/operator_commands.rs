@@ -6,8 +6,8 @@ use lease::job_records::JobChange;
 use lease::keys::{Branch, KeyRange, Operation, PutLease, Txn};
 use lease::{
     Change, Claim, END_COOLDOWN_SINCE, Entity, Instance, JOB_RECORDS_SINCE, Key, LOCKS_SINCE, Name,
-    Namespace, RECLAIM_SINCE, Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused,
-    Value,
+    Namespace, RECLAIM_SINCE, RUN_REQUESTS_SINCE, Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table,
+    Token, Ttl, Unused, Value,
 };
 use replica::GrantIdentity;
 
@@ -83,6 +83,10 @@ fn upgrade_or_change_job(rng: &mut Rng, table: &Table, namespace: &Namespace) ->
         let changes = vec![Change::ClusterVersion(JOB_RECORDS_SINCE)];
         return Command::Set { version: settings.version, changes };
     }
+    if settings.cluster_version == JOB_RECORDS_SINCE && rng.one_in(4) {
+        let changes = vec![Change::ClusterVersion(RUN_REQUESTS_SINCE)];
+        return Command::Set { version: settings.version, changes };
+    }
     let at_ms = table.now().as_nanos() / MILLI;
     let by = front_end::parsed(Reason::parse("op"));
     let change = match rng.below(4) {
@@ -90,7 +94,20 @@ fn upgrade_or_change_job(rng: &mut Rng, table: &Table, namespace: &Namespace) ->
         1 if is_known => JobChange::Resume,
         2 if is_known => {
             let occurrence = front_end::parsed(Name::parse(&rng.within(&MARKERS).to_string()));
-            JobChange::Run { occurrence, scheduled_at_ms: at_ms, by }
+            if settings.cluster_version < RUN_REQUESTS_SINCE {
+                JobChange::Run { occurrence, scheduled_at_ms: at_ms, by }
+            } else {
+                let follows =
+                    table.jobs().get(namespace, NAMES[NIGHTLY]).map_or(0, |it| it.record().request_count);
+                JobChange::Request {
+                    occurrence,
+                    scheduled_at_ms: at_ms,
+                    by,
+                    id: None,
+                    is_again: false,
+                    follows,
+                }
+            }
         }
         _ => {
             let schedule = front_end::schedule(rng.pick(&["@daily", "@hourly"]));

@@ -4,13 +4,11 @@
 //! so markers alone exclude a second success. Times are Unix milliseconds, which the table stores
 //! and never compares with its own clock.
 
-mod grant_ends;
 mod requests;
 mod summaries;
 
 use std::collections::BTreeMap;
 
-pub use grant_ends::GrantEnd;
 pub use requests::{EarlierRequest, RunRequest};
 pub use summaries::{Forgotten, OccurrenceSummary};
 
@@ -80,6 +78,21 @@ pub struct AttemptDetails {
     pub is_once_each: bool,
     /// Whether the report's schedule is another spelling of the registered one.
     pub is_respelled: bool,
+}
+
+/// What has happened to the grant of an attempt, before that reported its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GrantEnd {
+    /// The attempt is from below cluster version 12, when a revoke left no trace in a report.
+    Unknown,
+    /// An operator has revoked it, or the grant of its marker.
+    Revoked,
+    /// It has expired.
+    Expired {
+        /// How long it had lasted, on the lease clock.
+        held_ms: u64,
+    },
 }
 
 /// A change of a record. Only a registration creates a job.

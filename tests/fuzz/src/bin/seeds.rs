@@ -155,11 +155,19 @@ fn job(key: &Key, token: Token) -> Result<Vec<Command>, Failure> {
     details.reason = Some(Reason::parse("OSError")?);
     let change = |change| Command::ChangeJob { key: key.clone(), at_ms: 9, change: Box::new(change) };
     Ok(vec![
-        Command::Set { version: 1, changes: vec![lease::Change::ClusterVersion(lease::JOB_RECORDS_SINCE)] },
+        Command::Set { version: 1, changes: vec![lease::Change::ClusterVersion(lease::RUN_REQUESTS_SINCE)] },
         Command::ReportAttempt { token, report, details },
         change(JobChange::Register { schedule, is_respelled: false }),
         change(JobChange::Pause { by: by.clone() }),
         change(JobChange::Resume),
-        change(JobChange::Run { occurrence, scheduled_at_ms: 1, by }),
+        change(JobChange::Run { occurrence: occurrence.clone(), scheduled_at_ms: 1, by: by.clone() }),
+        change(JobChange::Request {
+            occurrence,
+            scheduled_at_ms: 1,
+            id: Some(by.clone()),
+            by,
+            is_again: true,
+            follows: 1,
+        }),
     ])
 }

@@ -1,4 +1,4 @@
-//! The reference model's rules of cluster version 12. It keeps every report, and counts them again
+//! The reference model's rules of cluster versions 12 and 13. It keeps every report, and counts them again
 //! for each question.
 
 use std::collections::BTreeMap;
@@ -14,6 +14,8 @@ pub(super) struct Record {
     /// In the order of their arrival, without repeats.
     reports: Vec<Attempt>,
     fields: Fields,
+    /// How many requests it has stored from version 13 on.
+    request_count: u64,
 }
 
 /// The fields of a [`JobRecord`] besides its summaries. Only the crate can construct its own types.
@@ -27,6 +29,8 @@ struct Fields {
     /// The request, its time, and the attempts and failures before it.
     request: Option<(JobChange, u64, [u32; 2])>,
     details: BTreeMap<Token, AttemptDetails>,
+    /// The time of each earlier request, and that of its withdrawal. Oldest first.
+    earlier_requests: Vec<(u64, Option<u64>)>,
 }
 
 impl Fields {
@@ -46,6 +50,21 @@ impl Fields {
                 (run, it.at_ms, [it.attempts_before, it.failures_before])
             }),
             details: record.details.clone(),
+            earlier_requests: record
+                .earlier_requests
+                .iter()
+                .rev()
+                .map(|it| (it.request.at_ms, it.withdrawn_at_ms))
+                .collect(),
+        }
+    }
+
+    fn drop_request(&mut self, withdrawn_at_ms: Option<u64>, is_remembered: bool) {
+        if let Some((_, at_ms, _)) = self.request.take().filter(|_| is_remembered) {
+            self.earlier_requests.push((at_ms, withdrawn_at_ms));
+        }
+        if self.earlier_requests.len() > 8 {
+            self.earlier_requests.remove(0);
         }
     }
 
@@ -83,15 +102,19 @@ impl Record {
         self.reports.push(attempt.clone());
     }
 
-    fn change(&mut self, change: &JobChange, at_ms: u64) {
-        let is_paused = self.fields.pauses.iter().any(|(_, _, until_ms)| until_ms.is_none());
+    fn is_paused(&self) -> bool {
+        self.fields.pauses.iter().any(|(_, _, until_ms)| until_ms.is_none())
+    }
+
+    fn change(&mut self, change: &JobChange, at_ms: u64, has_version_13: bool) {
+        let is_paused = self.is_paused();
         match change {
             JobChange::Register { schedule, is_respelled } => {
                 self.fields.set_schedule(schedule, at_ms, *is_respelled);
                 self.fields.registered_at_ms = Some(at_ms);
             }
             JobChange::Pause { by } if !is_paused => {
-                self.fields.request = None;
+                self.fields.drop_request(Some(at_ms), has_version_13);
                 self.fields.pauses.push((by.clone(), at_ms, None));
                 if self.fields.pauses.len() > 8 {
                     let (_, _, until_ms) = self.fields.pauses.remove(0);
@@ -99,8 +122,18 @@ impl Record {
                 }
             }
             JobChange::Resume if is_paused => self.fields.pauses.last_mut().unwrap().2 = Some(at_ms),
-            JobChange::Run { occurrence, .. } if !is_paused => {
-                self.fields.request = Some((change.clone(), at_ms, self.counts(occurrence)));
+            JobChange::Run { occurrence, scheduled_at_ms, by }
+            | JobChange::Request { occurrence, scheduled_at_ms, by, .. }
+                if !is_paused =>
+            {
+                let run = JobChange::Run {
+                    occurrence: occurrence.clone(),
+                    scheduled_at_ms: *scheduled_at_ms,
+                    by: by.clone(),
+                };
+                self.fields.drop_request(None, has_version_13);
+                self.fields.request = Some((run, at_ms, self.counts(occurrence)));
+                self.request_count += u64::from(has_version_13);
             }
             _ => {}
         }
@@ -141,7 +174,9 @@ impl Record {
         });
         let summaries =
             record.occurrences.iter().map(|it| ([it.attempts, it.failures], it.has_succeeded, &it.last));
-        summaries.eq(expected) && Fields::of(record) == self.fields
+        summaries.eq(expected)
+            && Fields::of(record) == self.fields
+            && record.request_count == self.request_count
     }
 }
 
@@ -152,10 +187,17 @@ impl Twin {
         at_ms: u64,
         change: &JobChange,
     ) -> Result<Outcome, Refusal> {
+        if let JobChange::Request { follows, .. } = change {
+            self.require(13)?;
+            if !self.records.get(key).is_some_and(|it| it.request_count == *follows && !it.is_paused()) {
+                return Err(Refusal::Late);
+            }
+        }
         self.require(12)?;
+        let has_version_13 = self.require(13).is_ok();
         if self.jobs.contains_key(key) || matches!(change, JobChange::Register { .. }) {
             self.jobs.entry(key.clone()).or_default();
-            self.records.entry(key.clone()).or_default().change(change, at_ms);
+            self.records.entry(key.clone()).or_default().change(change, at_ms, has_version_13);
         }
         Ok(Outcome::Done)
     }

@@ -3,23 +3,9 @@
 //! The lease's own record is not enough: the next grant replaces its last end, and a runner that
 //! obeys a revoke releases its grant.
 
+use crate::job_records::GrantEnd;
 use crate::record::Slot;
 use crate::{Attempt, Key, MARKER_INFIX, Name, RUN_REQUESTS_SINCE, Table, Token};
-
-/// What has happened to the grant of an attempt, before that reported its end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum GrantEnd {
-    /// The attempt is from below cluster version 12, when a revoke left no trace in a report.
-    Unknown,
-    /// An operator has revoked it, or the grant of its marker.
-    Revoked,
-    /// It has expired.
-    Expired {
-        /// How long it had lasted, on the lease clock.
-        held_ms: u64,
-    },
-}
 
 impl Table {
     /// Must be called while the lease still has the grant.
