@@ -1,8 +1,10 @@
 // The test kit's `fire`: requests a run of a scheduled job, and waits for its end.
 
+import { randomUUID } from "node:crypto";
+
 import { now, sleepUntil } from "./clock.js";
 import { UsageError, hasCode, problemOf } from "./errors.js";
-import { FIRE_POLL, RECORDS_VERSION } from "./limits.js";
+import { FIRE_POLL, RECORDS_VERSION, REQUEST_IDS_VERSION } from "./limits.js";
 import { requireVersion } from "./once.js";
 import { parseTerms } from "./options.js";
 import type { Session } from "./session.js";
@@ -49,7 +51,10 @@ export async function fire(session: Session, name: string, timeoutMs: number): P
 
 /** Returns the run's key, or undefined if the job is not registered yet. */
 async function requestRun(session: Session, name: string): Promise<string | undefined> {
-  const command = { path: "/v1/jobs/run", body: { namespace: session.namespace, name } } as const;
+  // The session repeats a call whose answer is late. Without an id, that would be a second request.
+  const id = session.cluster.version >= REQUEST_IDS_VERSION ? randomUUID() : undefined;
+  const body = { namespace: session.namespace, name, id };
+  const command = { path: "/v1/jobs/run", body } as const;
   try {
     return (await session.send<Schemas["RequestedRun"]>(command, session.open.signal)).key;
   } catch (error) {

@@ -16,6 +16,8 @@ export const SCHEDULES_VERSION = 10;
 export const DIRECT_VERSION = 11;
 /** The first cluster version with plans, paced attempts and reasons. */
 export const RECORDS_VERSION = 12;
+/** The first cluster version in which a request for a run has an id. Only the test kit uses it. */
+export const REQUEST_IDS_VERSION = 13;
 /** The newest cluster version that changes what this client does. */
 export const NEWEST_VERSION = RECORDS_VERSION;
 export const SLOTS_MAX = 1024;
