@@ -156,9 +156,23 @@ fn paused_job_says_so_and_cannot_be_run() {
     node.fails(&["jobs", "job", "--max-age", "1h"], 1);
     assert_eq!(node.done(&["jobs", "job", "--resume"]), "job\tresumed\n");
     assert!(!is_paused());
-    for flags in [&["--run"][..], &["job", "--pause", "--resume"], &["--prefix", "j", "--pause"]] {
+    assert!(node.fails(&["jobs", "job", "--run", "--again"], 2).contains("--run KEY --again"));
+    for flags in
+        [&["--run"][..], &["job", "--again"], &["job", "--pause", "--resume"], &["--prefix", "j", "--pause"]]
+    {
         node.fails(&[&["jobs"], flags].concat(), 2);
     }
+}
+
+#[test]
+fn withdrawn_request_is_listed() {
+    let node = Server::start();
+    let key = register(&node);
+    let request = post_request("/v1/jobs/run", &serde_json::json!({"name": "job", "key": key}));
+    assert_eq!(support::http(node.clients(), &request).status, 200);
+    node.done(&["jobs", "job", "--pause"]);
+    let page = node.on_terminal("jobs job").concat();
+    assert!(page.contains(&format!("requested {key}")) && page.contains("a pause withdrew it"), "{page}");
 }
 
 #[test]
@@ -196,5 +210,23 @@ mod slow {
         assert!(node.fails(&run, 1).contains("is done"));
         let started = node.done(&run[..3]);
         assert_eq!(started.split('\t').next().unwrap().len(), key.len() + ":00".len(), "{started}");
+    }
+
+    #[test]
+    fn again_repeats_a_run_that_is_done() {
+        for flags in [&[][..], &["--at-most-once"]] {
+            let node = Server::start();
+            let key = register(&node);
+            let repeat = ["run", "--cron", "0 3 * * *", "--zone", "UTC", "--repeat", "job"];
+            let _scheduler =
+                support::Process::spawn(node.command(&[&repeat, flags, &["--", "true"]].concat()));
+            for (successes, again) in [(1, &[][..]), (2, &["--again"])] {
+                node.done(&[&["jobs", "job", "--run", &key], again].concat());
+                support::until("it has succeeded", || {
+                    node.done(&["jobs", "job"]).matches(&format!("{key}\tsucceeded")).count() == successes
+                });
+                assert!(node.fails(&["jobs", "job", "--run", &key], 1).contains("add --again"));
+            }
+        }
     }
 }

@@ -151,6 +151,20 @@ export interface components {
              */
             remaining_ms: number;
         };
+        /** @description A request for which no run has begun. */
+        DroppedRequest: {
+            /**
+             * Format: int64
+             * @description When it asked.
+             */
+            at_ms: number;
+            /** @description The principal that asked. */
+            by: string;
+            /** @description The key that it asked for. */
+            key: string;
+            /** @description `expired`, or `withdrawn` by a pause. */
+            state: string;
+        };
         /** @description How a grant ended. */
         End: {
             /**
@@ -432,6 +446,13 @@ export interface components {
              *     scheduled occurrence with attempts gets no more.
              */
             attention?: string | null;
+            /** @description With `out_of_attempts`: why it gets no more. */
+            cause?: string | null;
+            /**
+             * @description Those of its last nine requests that have expired or were withdrawn, newest first. The request's
+             *     `attempts` limits them too.
+             */
+            dropped_requests?: components["schemas"]["DroppedRequest"][];
             /** @description Newest first. The request's `attempts` limits the scheduled ones, and also the others. */
             occurrences: components["schemas"]["OccurrenceView"][];
             /**
@@ -785,7 +806,7 @@ export interface components {
             by: string;
             /**
              * Format: int64
-             * @description The request is dropped unless a scheduler has taken it by then.
+             * @description The request is dropped unless a scheduler has taken it by then. A run in its way postpones this.
              */
             expires_at_ms: number;
             /** @description The key to run. */
@@ -848,12 +869,19 @@ export interface components {
         };
         /** @description Ask a job's schedulers to run it now. While the request waits for one, a repeat returns it again. */
         RunJob: {
+            /** @description Run `key` even if it is done. Needs the right to revoke its marker, and cluster version 13. */
+            again?: boolean;
             /**
              * Format: int64
              * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
              */
             deadline_ms?: number | null;
-            /** @description The key of a failed or missed occurrence. Default: a new key, the local time with seconds. */
+            /**
+             * @description A unique text of 1 to 64 bytes. A repeat with the same id returns the same request, even after
+             *     its run, unless nine others have followed. Needs cluster version 13.
+             */
+            id?: string | null;
+            /** @description The key of a failed or missed run. Default: a new key, the local time with seconds. */
             key?: string | null;
             /** @description The job's name. */
             name: string;

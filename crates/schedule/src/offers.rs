@@ -181,15 +181,13 @@ impl<'a> Offers<'a> {
             Cursor::Seen => false,
             Cursor::Offered(_) => self.runner.started_ms <= self.current.scheduled_at_ms,
         };
-        let catch_up = self.runner.catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS);
-        let in_time =
-            self.check_within(catch_up, if was_awake { catch_up.max(CATCH_UP_MIN_MS) } else { catch_up });
-        if was_awake || self.ledger.is_registered(self.schedule, self.current) {
-            return in_time;
+        if !was_awake && !self.ledger.is_registered(self.schedule, self.current) {
+            // The start that registers a schedule gets this warning, and later ones need none.
+            let is_first = !self.ledger.has_schedule(self.schedule);
+            return Err(if is_first { Omission::Warning(UNREGISTERED.to_owned()) } else { Omission::Silent });
         }
-        // Only the first start of a new schedule could expect to run that time.
-        let is_expected = in_time.is_ok() && !self.ledger.has_schedule(self.schedule);
-        Err(if is_expected { Omission::Warning(UNREGISTERED.to_owned()) } else { Omission::Silent })
+        let catch_up = self.runner.catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS);
+        self.check_within(catch_up, if was_awake { catch_up.max(CATCH_UP_MIN_MS) } else { catch_up })
     }
 
     fn check_within(&self, catch_up: u64, limit: u64) -> Result<(), Omission> {

@@ -167,6 +167,8 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
             with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 1u64 << 42})),
         ),
         ("hold", "run", "run_job", of.clone()),
+        // Like a pause, this also needs the right to revoke.
+        ("pause", "run", "run_job", with(json!({"key": "2026-12-26T03:00", "again": true}))),
         ("pause", "pause", "pause_job", with(json!({"paused": true}))),
         ("pause", "pause", "pause_job", with(json!({"paused": false}))),
     ] {

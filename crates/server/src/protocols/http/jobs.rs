@@ -136,7 +136,7 @@ pub(super) async fn report_attempt(context: RequestContext, Body(call): Body<Rep
         (status = 200, description = "The request is stored", body = RequestedRun),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
         (status = 404, description = "`not_found`: no such job has a schedule", body = ErrorBody),
-        (status = 409, description = "`cooldown` if the key is done; `held` if it runs, or another request waits; `version`", body = ErrorBody),
+        (status = 409, description = "`cooldown` if the key is done; `held` if it runs, or another request waits; `late`, `version`", body = ErrorBody),
     )
 )]
 pub(super) async fn run_job(context: RequestContext, Body(call): Body<RunJob>) -> Response {

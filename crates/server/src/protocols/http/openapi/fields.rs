@@ -37,6 +37,11 @@ fn limits(owner: &str, field: &str) -> Value {
         ("/v1/jobs/plan" | "/v1/jobs/may-start" | "GetPlan", "retry_after_ms")
         | ("ReportAttempt", "max_time_ms") => range(0, u64::MAX),
         ("/v1/jobs/may-start" | "RegisterJob", "now_ms") => range(0, crate::service::REPORT_MS_MAX),
+        ("RunJob", "id") => with(
+            with(text(lease::REQUEST_ID_BYTES_MAX), "minLength", 1),
+            "pattern",
+            format!("^[^{HIDDEN}]*$"),
+        ),
         ("Report", "occurrence") => name(NAME_BYTES_MAX),
         ("Report", "started_at_ms" | "ran_ms") => range(0, crate::service::REPORT_MS_MAX),
         ("Report", "exit_code") => range(0, u8::MAX.into()),
