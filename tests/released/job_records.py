@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import urlencode
 
-from rig import Member
+from rig import Member, until
 
 SCHEDULE = {"cron": "0 3 * * *", "zone": "Europe/London"}
 NIGHT = "2026-12-26T03:00"
 NIGHT_MS = 1798254000000
+OVERRUN = "/v1/jobs?name=overrun"
 
 
 def has_job_records(member: Member) -> bool:
@@ -40,6 +41,25 @@ def fill_job_records(member: Member) -> None:
     fail(member, "requested", request["key"], request["at_ms"])
     for _ in range(2):
         fail(member, "exhausted", NIGHT, NIGHT_MS)
+    if member.ask("/v1/hello")["cluster_version"] >= 13:
+        fill_requests_and_grant_ends(member)
+
+
+def fill_requests_and_grant_ends(member: Member) -> None:
+    change_job(member, "register", name="withdrawn", now_ms=NIGHT_MS, **SCHEDULE)
+    member.ask("/v1/jobs/run", {"name": "withdrawn", "id": "a", "key": NIGHT, "again": True})
+    for paused in (True, False):
+        change_job(member, "pause", name="withdrawn", paused=paused)
+
+    claim = {"name": "overrun", "holder": "a", "ttl_ms": 1_000}
+    report = {"name": "overrun", "token": member.ask("/v1/claim", claim)["token"]}
+    report |= {"occurrence": "k", "started_at_ms": NIGHT_MS}
+    change_job(member, "report", report=report)
+    until(
+        "the grant has expired",
+        lambda: member.ask(OVERRUN)["jobs"][0]["attempts"][0]["state"] == "lost",
+    )
+    change_job(member, "report", report=report | {"outcome": "terminated", "ran_ms": 600_000})
 
 
 def read_job_records(member: Member) -> dict[str, Any]:
@@ -53,6 +73,9 @@ def read_job_records(member: Member) -> dict[str, Any]:
         ]
         if record["name"] == "requested":
             record["verdict"] = verdict_after(member, record["attempts"][0])
+        if record["name"] == "withdrawn":
+            # A known id stores nothing.
+            record["repeat"] = member.ask("/v1/jobs/run", {"name": "withdrawn", "id": "a"})["key"]
         records[record["name"]] = record
     return records
 
