@@ -28,6 +28,7 @@ class Relay:
         #: All connections since the latest `route`.
         self.connections: list[Connection] = []
         self._delay: asyncio.Future[None] | None = None
+        self._stall_text: bytes | None = None
         self._target: str | None = None
         self._is_silent = False
         self._listener: asyncio.Server | None = None
@@ -51,6 +52,10 @@ class Relay:
         """Holds back the bytes of the open connections until `resume`. New connections work."""
         for connection in self.connections:
             connection.flows.clear()
+
+    def stall_at(self, text: bytes) -> None:
+        """Like `stall`, but only for the first connection to carry `text`, from that chunk on."""
+        self._stall_text = text
 
     def silence(self) -> None:
         """Like `stall`, but also for new connections, until `resume` or `route`."""
@@ -97,6 +102,9 @@ class Relay:
                     if self._delay and not self._delay.done():
                         self._delay.set_result(None)
                         await asyncio.sleep(0.3)
+                    if self._stall_text and self._stall_text in data:
+                        self._stall_text = None
+                        connection.flows.clear()
                     await connection.flows.wait()
                     sink.write(data)
 
