@@ -1,4 +1,4 @@
-"""The schedulers of the last release work beside today's, and with today's members."""
+"""The schedulers of 0.1.3 work beside today's, and with today's members."""
 
 import contextlib
 import time
@@ -15,13 +15,13 @@ from .fleet import NAME, Fleet
 from .judge import Run, check_completeness
 from .nightly import OFFER_AGAIN_SECONDS, RECORD_START, Nightly, wait_for_clock
 from .programs import (
+    BINARIES,
     PACED,
     PROGRAMS,
     RELEASED,
-    RELEASED_BIN,
     Programs,
-    build_released_binary,
-    build_released_programs,
+    build_programs,
+    build_released_binaries,
 )
 from .schedule import CRASH, FAILURE, SUCCESS
 
@@ -29,13 +29,14 @@ FULL_SECONDS = 2 * OFFER_AGAIN_SECONDS
 #: With `--dev`, a scheduler polls twice a second. A busy loop would send hundreds of messages.
 MESSAGES_A_SECOND_MAX = 6
 
-pytestmark = [*BUILDS["go"], *BUILDS["node"], pytest.mark.prepare(call=build_released_binary)]
+pytestmark = [*BUILDS["go"], *BUILDS["node"], pytest.mark.prepare(call=build_released_binaries)]
 
 
 @pytest.fixture(scope="module")
 def programs() -> Iterator[Programs]:
     with contextlib.ExitStack() as stack:
-        yield PROGRAMS | build_released_programs(new_folder(stack))
+        old = build_programs("0.1.3", new_folder(stack))
+        yield PROGRAMS | {name: old[name.removeprefix("old-")] for name in RELEASED}
 
 
 @pytest.fixture(scope="module")
@@ -58,7 +59,7 @@ def let_succeed_on(fleet: Fleet, job: Run, holders: list[str]) -> None:
 @pytest.mark.parametrize("store", ["raft", "postgres"])
 def test_each_occurrence_succeeds_once_during_an_upgrade(programs: Programs, store: str) -> None:
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack, on_postgres=store == "postgres", binary=RELEASED_BIN)
+        cluster = Cluster(stack, on_postgres=store == "postgres", binary=BINARIES["0.1.3"])
         fleet = Fleet(stack, cluster, programs)
         until("enough time to start", lambda: time.time() % 60 < 45)
         minutes = [(time.time() // 60 + n) * 60 for n in range(1, 5)]
