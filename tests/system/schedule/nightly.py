@@ -3,7 +3,7 @@
 import contextlib
 import secrets
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 
 from rig import Process, Tenure, new_folder, until
@@ -14,15 +14,25 @@ from .judge import Json
 NAME = "nightly"
 #: The first step of each run.
 RECORD_START = "date +%s.%N >>starts"
+RECORD_KEY = 'echo "$TENURE_OCCURRENCE" >>keys'
 #: A member offers a scheduler an open occurrence again after 10 s.
 OFFER_AGAIN_SECONDS = 12
 
 
 class Nightly:
-    """The job has a namespace of its own, and its runners share a folder."""
+    """The job has a namespace of its own, and its runners share a folder.
 
-    def __init__(self, stack: contextlib.ExitStack, cluster: Tenure, hours_ago: int = 0) -> None:
-        due = datetime.now(UTC) - timedelta(hours=hours_ago)
+    `now` is the time of the cluster's wall clock, if that is faked.
+    """
+
+    def __init__(
+        self,
+        stack: contextlib.ExitStack,
+        cluster: Tenure,
+        hours_ago: int = 0,
+        now: datetime | None = None,
+    ) -> None:
+        due = (now or datetime.now(UTC)) - timedelta(hours=hours_ago)
         self.cron = f"{due.minute} {due.hour} * * *"
         self.namespace = f"test-{secrets.token_hex(4)}"
         self.folder = new_folder(stack)
@@ -33,18 +43,20 @@ class Nightly:
         stack.enter_context(
             reporting(lambda: [it.log.read_text()[-2_000:] for it in self._runners])
         )
-        yesterday_ms = int((due - timedelta(days=1)).timestamp() * 1_000)
-        job = {"namespace": self.namespace, "name": NAME, "cron": self.cron, "zone": "UTC"}
-        job_since = job | {"now_ms": yesterday_ms}
+        self.register(self.cron, (due - timedelta(days=1)).timestamp())
+
+    def register(self, cron: str, since: float) -> None:
+        job = {"namespace": self.namespace, "name": NAME, "cron": cron, "zone": "UTC"}
+        job_since = job | {"now_ms": int(since * 1_000)}
         until(
             "the registration",
             lambda: self._member.http("POST", "/v1/jobs/register", job_since)[0] == 204,
         )
 
-    def start(self, command: Sequence[str]) -> Process:
+    def start(self, command: Sequence[str], variables: Mapping[str, str] = {}) -> Process:
         runner = Process(self._stack, self.folder / f"runner-{len(self._runners)}.log")
         self._runners.append(runner)
-        runner.spawn(command, self.variables)
+        runner.spawn(command, {**self.variables, **variables})
         return runner
 
     def lines(self, file: str) -> list[str]:
@@ -60,6 +72,10 @@ class Nightly:
 
     def states(self) -> list[str]:
         return [attempt["state"] for attempt in reversed(self.record()["attempts"])]
+
+    def waiters(self) -> int:
+        queues = self._member.ask(f"/v1/queues?namespace={self.namespace}")["queues"]
+        return sum(queue["waiters"] for queue in queues)
 
     def outlast_next_offer(self) -> None:
         """Gives the schedulers time for one run too many."""
