@@ -7,16 +7,13 @@ from typing import NamedTuple
 
 import pytest
 from rig import TENURE_BIN, Process, Tenure, until
-from rig.builds import BUILDS
 from rig.managed import PROGRAM
 from rig.overlap import overlap
 
 from .nightly import NAME, RECORD_START, Nightly, wait_for_clock
-from .programs import PROGRAMS
 
 FAILURE = 7
 OUTAGE_SECONDS = 20
-LATE_ATTEMPTS_MAX = 10
 Clusters = dict[str, Tenure]
 
 
@@ -101,39 +98,3 @@ def test_job_that_always_fails_runs_four_times(clusters: Clusters, setup: Setup)
         if setup.starter == "cron":
             assert FAILURE in codes
             assert 0 not in codes
-
-
-@overlap(3)
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("program", "replicas"),
-    [("command", 12), *(pytest.param(it, 1, marks=BUILDS.get(it, [])) for it in PROGRAMS)],
-)
-def test_job_that_kills_its_process_is_given_up(
-    clusters: Clusters, program: str, replicas: int
-) -> None:
-    """The limit applies after the hour for catching up, so a late timer makes the first attempt."""
-    launcher = ["sh", "-c", 'RUNNER=$$ exec "$@"', "sh"]
-    work = ["sh", "-c", f'{RECORD_START}; kill -KILL "$RUNNER"']
-    with contextlib.ExitStack() as stack:
-        job = Nightly(stack, clusters["raft"], hours_ago=2)
-        flags = [f"--cron={job.cron}", "--zone=UTC", "--ttl=5s"]
-        job.start([*launcher, TENURE_BIN, "run", *flags, NAME, "--", *work])
-        until("the first attempt", job.starts)
-        command = [*launcher, *PROGRAMS[program], NAME, job.cron, "UTC", "60", *work]
-        runners = [job.start(command) for _ in range(replicas)]
-
-        def supervise() -> bool:
-            assert len(job.starts()) <= LATE_ATTEMPTS_MAX, job.states()
-            states = job.states()
-            for runner in runners:
-                if not runner.is_running:
-                    runner.spawn(command, job.variables)
-            return len(states) >= LATE_ATTEMPTS_MAX and "running" not in states
-
-        until("the last attempt", supervise, seconds=300, pause_min=0.5)
-        job.outlast_next_offer()
-        assert all(runner.is_running for runner in runners)
-        assert len(job.states()) == LATE_ATTEMPTS_MAX
-        # On a busy machine, an attempt can lose its lease before its work begins.
-        assert 1 < len(job.starts()) <= LATE_ATTEMPTS_MAX

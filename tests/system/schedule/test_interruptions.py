@@ -81,14 +81,14 @@ def test_blocking_job_runs_once(clients: Clients, version: str, language: str) -
 
 
 class Supervisor:
-    """Restarts a sole replica whenever its job has killed it."""
+    """Restarts a replica whenever its job has killed it."""
 
-    def __init__(self, job: FastForward, program: list[str]) -> None:
+    def __init__(self, job: FastForward, program: list[str], replicas: int = 1) -> None:
         launcher = ["sh", "-c", 'RUNNER=$$ exec "$@"', "sh"]
         line = f'{RECORD_START}; kill -KILL "$RUNNER"'
         self._job = job
         self._command = [*launcher, *program, *arguments(job, line)]
-        self.runner = job.start(self._command)
+        self.runners = [job.start(self._command) for _ in range(replicas)]
 
     def run_until_lost(self, count: int) -> None:
         """Returns once that many attempts have lost their lease."""
@@ -109,8 +109,9 @@ class Supervisor:
         until("the end of the supervision", is_over, pause_min=0.3)
 
     def _restart(self) -> None:
-        if not self.runner.is_running:
-            self.runner.spawn(self._command, self._job.variables)
+        for runner in self.runners:
+            if not runner.is_running:
+                runner.spawn(self._command, self._job.variables)
 
 
 def crash_repeatedly(job: FastForward, supervisor: Supervisor, count: int) -> None:
@@ -134,14 +135,19 @@ def check_paced(job: FastForward) -> None:
 
 @overlap(5)
 @pytest.mark.parametrize(
-    ("version", "language"), [*itertools.product(VERSIONS, LANGUAGES), ("today", "rust")]
+    ("version", "language", "replicas"),
+    [
+        *itertools.product(VERSIONS, LANGUAGES, [1]),
+        ("today", "rust", 1),
+        ("today", "command", REPLICAS),
+    ],
 )
 def test_job_that_kills_its_process_starts_six_times(
-    clients: Clients, version: str, language: str
+    clients: Clients, version: str, language: str, replicas: int
 ) -> None:
     with contextlib.ExitStack() as stack:
         job = FastForward(stack)
-        supervisor = Supervisor(job, clients[version][language])
+        supervisor = Supervisor(job, clients[version][language], replicas)
         crash_repeatedly(job, supervisor, STARTS_MAX)
         supervisor.run_for(START_WITHIN_SECONDS)
         job.skip_to(job.due + 12 * HOUR)
@@ -157,7 +163,7 @@ def test_go_makes_no_seventh_start(clients: Clients, version: str) -> None:
         job = FastForward(stack, due=time.time() - 50 * MINUTE)
         supervisor = Supervisor(job, clients[version]["command"])
         crash_repeatedly(job, supervisor, STARTS_MAX - 1)
-        supervisor.runner.kill()
+        supervisor.runners[0].kill()
         job.skip_to(time.time())
         supervisor = Supervisor(job, clients[version]["go"])
         supervisor.run_until_lost(STARTS_MAX)
