@@ -11,8 +11,10 @@ from pathlib import Path
 import pytest
 from rig import ROOT, WAIT_SECONDS_MAX, Member, new_folder, run, until
 from rig.builds import BUILDS
+from rig.overlap import overlap
 
 from .cluster import Cluster
+from .fast_forward import key_of
 from .fleet import CRON, NAME, Fleet
 from .judge import Run, check_completeness
 from .nightly import wait_for_clock
@@ -61,45 +63,89 @@ class FaultyFleet(Fleet):
         self.stop(name)
 
 
+def next_minute() -> float:
+    """Waits until replicas have enough time to start before the next occurrence, and returns that."""
+    until("enough time to start", lambda: time.time() % 60 < 50)
+    return (time.time() // 60 + 1) * 60
+
+
+def check_occurrences(
+    cluster: Cluster, fleet: Fleet, first: float, states: list[list[str]]
+) -> None:
+    """`states` has those of each occurrence's attempts."""
+    keys = [key_of(first + 60 * number) for number in range(len(states))]
+    check_completeness(fleet.journal.runs(), keys, at_most_once=False)
+    reported = [(it["occurrence"], it["state"]) for it in reversed(cluster.job(NAME)["attempts"])]
+    assert reported == [(key, state) for key, row in zip(keys, states) for state in row]
+
+
+@overlap()
 @pytest.mark.exclusive
 @pytest.mark.namespaces
-def test_each_occurrence_succeeds_once(stack: contextlib.ExitStack) -> None:
-    cluster = Cluster(stack)
-    fleet = FaultyFleet(stack, cluster, PROGRAMS)
-    until("enough time to start", lambda: time.time() % 60 < 50)
-    minutes = [(time.time() // 60 + n) * 60 for n in range(1, 6)]
+@pytest.mark.parametrize(
+    ("fault", "state", "successor"), [("crash", "lost", "rust"), ("deploy", "terminated", "go")]
+)
+def test_each_replica_takes_over_after_an_interruption(
+    fault: str, state: str, successor: str
+) -> None:
+    names = list(PROGRAMS)
+    # After three crashes, the delay would outlast the minute.
+    groups = [names[:2], names[2:4], names[4:]] if fault == "crash" else [names]
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack)
+        fleet = FaultyFleet(stack, cluster, PROGRAMS)
+        first = next_minute()
+        for group in groups:
+            fleet.strike_each(getattr(fleet, fault), group)
+            fleet.catch_up(successor)
+        check_occurrences(
+            cluster, fleet, first, [[state] * len(it) + ["succeeded"] for it in groups]
+        )
 
-    for fault, successor in [(fleet.crash, "rust"), (fleet.deploy, "go")]:
-        fleet.strike_each(fault, list(PROGRAMS))
-        fleet.catch_up(successor)
 
-    fleet.max_seconds = MAX_SECONDS
-    for fault, successor in [(fleet.hang, "node"), (fleet.fail, "python")]:
-        # The paced replicas go first, because the others would use up their attempts.
-        for names in [*([name] for name in PACED), UNPACED]:
-            fleet.strike_each(fault, names)
-            cluster.wait_for_end(NAME, fleet.journal.runs()[-1])
-            fleet.stop(*names)
-        fleet.catch_up(successor)
+@overlap()
+@pytest.mark.exclusive
+@pytest.mark.namespaces
+@pytest.mark.parametrize(
+    ("fault", "state", "successor"), [("hang", "timed_out", "node"), ("fail", "failed", "python")]
+)
+def test_each_replica_takes_over_after_a_failure(fault: str, state: str, successor: str) -> None:
+    # The paced replicas have an occurrence of their own, because the others would use up their
+    # attempts. Those others start before their occurrence, so that failures do not delay them.
+    occurrences = [[[name] for name in PACED], [UNPACED]]
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack)
+        fleet = FaultyFleet(stack, cluster, PROGRAMS)
+        fleet.max_seconds = MAX_SECONDS
+        first = next_minute()
+        for groups in occurrences:
+            for group in groups:
+                fleet.strike_each(getattr(fleet, fault), group)
+                cluster.wait_for_end(NAME, fleet.journal.runs()[-1])
+                fleet.stop(*group)
+            fleet.catch_up(successor)
+        states = [[state] * len(it) + ["succeeded"] for it in (PACED, UNPACED)]
+        check_occurrences(cluster, fleet, first, states)
 
-    # All replicas outlast an outage at the scheduled time. After a success, the waiters skip it.
-    fleet.max_seconds = 60
-    fleet.start(*PROGRAMS)
-    wait_for_clock(minutes[4] - 3)
-    cluster.kill()
-    wait_for_clock(minutes[4] + 12)
-    cluster.start()
-    fleet.journal.order(fleet.next_contested_run().caller, SUCCESS)
-    wait_for_clock(time.time() + 10)
-    fleet.stop(*PROGRAMS)
 
-    keys = [time.strftime("%Y-%m-%dT%H:%M", time.gmtime(minute)) for minute in minutes]
-    check_completeness(fleet.journal.runs(), keys, at_most_once=False)
-    states = []
-    for state in ("lost", "terminated", "timed_out", "failed"):
-        states += [state] * len(PROGRAMS) + ["succeeded"]
-    reported = [attempt["state"] for attempt in reversed(cluster.job(NAME)["attempts"])]
-    assert reported == [*states, "succeeded"]
+@overlap()
+@pytest.mark.exclusive
+@pytest.mark.namespaces
+def test_replicas_outlast_an_outage_at_the_scheduled_time() -> None:
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack)
+        fleet = Fleet(stack, cluster, PROGRAMS)
+        minute = next_minute()
+        fleet.start(*PROGRAMS)
+        wait_for_clock(minute - 3)
+        cluster.kill()
+        wait_for_clock(minute + 12)
+        cluster.start()
+        # After a success, the waiters skip the occurrence.
+        fleet.journal.order(fleet.next_contested_run().caller, SUCCESS)
+        wait_for_clock(time.time() + 10)
+        fleet.stop(*PROGRAMS)
+        check_occurrences(cluster, fleet, minute, [["succeeded"]])
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
