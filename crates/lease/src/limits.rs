@@ -49,7 +49,7 @@ pub const JOB_ATTEMPTS_MAX: usize = 32;
 /// The number of occurrences of which a job keeps a summary.
 pub const JOB_OCCURRENCES_MAX: usize = 32;
 /// The number of pauses that a job remembers.
-pub(crate) const JOB_PAUSES_MAX: usize = 8;
+pub const JOB_PAUSES_MAX: usize = 8;
 /// The number of requests for a run that a job remembers, besides the current one.
 pub(crate) const JOB_REQUESTS_MAX: usize = 8;
 /// The longest id of such a request.

@@ -299,7 +299,7 @@ fn largest_record_fits_behind_a_full_section() {
         rig.change(1, JobChange::Resume);
     }
     for number in 0..20 {
-        rig.change(1, following(&long(0), number));
+        rig.change(number, following(&long(0), number));
     }
     assert!(rig.record().details.len() >= JOB_ATTEMPTS_MAX + JOB_OCCURRENCES_MAX - 1);
     // Each of those attempts may also have the end of its grant.

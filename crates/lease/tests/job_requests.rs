@@ -84,7 +84,7 @@ fn job_remembers_eight_earlier_requests() {
     rig.change(40, JobChange::Resume);
     let earlier = rig.record().earlier_requests;
     let fates = Vec::from_iter(
-        earlier.iter().map(|it| (it.request.occurrence.as_str(), it.has_begun, it.withdrawn_at_ms)),
+        earlier.iter().map(|it| (it.request.occurrence.as_str(), it.is_served, it.withdrawn_at_ms)),
     );
     assert_eq!(fates[..3], [("9", false, Some(30)), ("8", true, None), ("7", false, None)]);
     assert_eq!(fates.len(), 8);

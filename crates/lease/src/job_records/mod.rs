@@ -30,7 +30,8 @@ pub struct JobRecord {
     pub forgotten: Option<Forgotten>,
     /// The details of the job's attempts, and of those in `occurrences`.
     pub details: BTreeMap<Token, AttemptDetails>,
-    /// How the grants of those attempts have ended, unless their runners released them unasked.
+    /// The revokes and expiries of those attempts' grants, and a mark for attempts from below
+    /// cluster version 12.
     pub grant_ends: BTreeMap<Token, GrantEnd>,
     /// How many requests it has stored from cluster version 13 on.
     pub request_count: u64,
@@ -123,7 +124,8 @@ pub enum JobChange {
         by: Reason,
     },
     /// Like `Run`, from cluster version 13. It is refused as late unless the job exists, is not
-    /// paused, and has got no other request meanwhile.
+    /// paused, and has got no other request meanwhile. With the key and the time of the current
+    /// request, it joins that one, and only its id is remembered.
     Request {
         /// The key to run.
         occurrence: Name,
@@ -189,7 +191,7 @@ impl JobRecord {
             }
             JobChange::Request { occurrence, scheduled_at_ms, by, id, is_again, .. } => {
                 let request = self.new_request(occurrence, scheduled_at_ms, by, at_ms);
-                self.follow_request(RunRequest { id, is_again, ..request });
+                self.join_or_follow_request(RunRequest { id, is_again, ..request });
             }
         }
     }

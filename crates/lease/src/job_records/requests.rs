@@ -34,8 +34,8 @@ pub struct RunRequest {
 pub struct EarlierRequest {
     /// The request.
     pub request: RunRequest,
-    /// Whether an attempt had begun for it.
-    pub has_begun: bool,
+    /// Whether an attempt had begun for it, or it has joined another request.
+    pub is_served: bool,
     /// When a pause withdrew it. `None` if the next request replaced it.
     pub withdrawn_at_ms: Option<u64>,
 }
@@ -61,6 +61,16 @@ impl JobRecord {
         }
     }
 
+    pub(super) fn join_or_follow_request(&mut self, next: RunRequest) {
+        match &self.request {
+            Some(current) if (&current.occurrence, current.at_ms) == (&next.occurrence, next.at_ms) => {
+                let request = RunRequest { id: next.id, ..current.clone() };
+                self.remember(EarlierRequest { request, is_served: true, withdrawn_at_ms: None });
+            }
+            _ => self.follow_request(next),
+        }
+    }
+
     /// Replaces the current request, and remembers it.
     pub(super) fn follow_request(&mut self, next: RunRequest) {
         self.retire_request(None);
@@ -70,8 +80,12 @@ impl JobRecord {
 
     pub(super) fn retire_request(&mut self, withdrawn_at_ms: Option<u64>) {
         let Some(request) = self.request.take() else { return };
-        let has_begun = self.has_begun(&request);
-        self.earlier_requests.insert(0, EarlierRequest { request, has_begun, withdrawn_at_ms });
+        let is_served = self.has_begun(&request);
+        self.remember(EarlierRequest { request, is_served, withdrawn_at_ms });
+    }
+
+    fn remember(&mut self, earlier: EarlierRequest) {
+        self.earlier_requests.insert(0, earlier);
         self.earlier_requests.truncate(JOB_REQUESTS_MAX);
     }
 }

@@ -73,7 +73,7 @@ impl Writer<'_> {
         self.u32(record.earlier_requests.len() as u32);
         for earlier in &record.earlier_requests {
             self.run_request(&earlier.request, cluster_version);
-            self.u8(earlier.has_begun.into());
+            self.u8(earlier.is_served.into());
             self.option(earlier.withdrawn_at_ms, Writer::u64);
         }
     }
@@ -135,7 +135,7 @@ impl Reader<'_> {
             record.earlier_requests = self.at_most(JOB_REQUESTS_MAX, |it| {
                 Ok(EarlierRequest {
                     request: it.run_request(cluster_version)?,
-                    has_begun: it.flag()?,
+                    is_served: it.flag()?,
                     withdrawn_at_ms: it.option(Reader::u64)?,
                 })
             })?;

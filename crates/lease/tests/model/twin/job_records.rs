@@ -61,8 +61,16 @@ impl Fields {
 
     fn drop_request(&mut self, withdrawn_at_ms: Option<u64>, is_remembered: bool) {
         if let Some((_, at_ms, _)) = self.request.take().filter(|_| is_remembered) {
-            self.earlier_requests.push((at_ms, withdrawn_at_ms));
+            self.remember_request(at_ms, withdrawn_at_ms);
         }
+    }
+
+    fn has_request(&self, key: &Name, at_ms: u64) -> bool {
+        matches!(&self.request, Some((JobChange::Run { occurrence, .. }, at, _)) if occurrence == key && *at == at_ms)
+    }
+
+    fn remember_request(&mut self, at_ms: u64, withdrawn_at_ms: Option<u64>) {
+        self.earlier_requests.push((at_ms, withdrawn_at_ms));
         if self.earlier_requests.len() > 8 {
             self.earlier_requests.remove(0);
         }
@@ -122,6 +130,9 @@ impl Record {
                 }
             }
             JobChange::Resume if is_paused => self.fields.pauses.last_mut().unwrap().2 = Some(at_ms),
+            JobChange::Request { occurrence, .. } if self.fields.has_request(occurrence, at_ms) => {
+                self.fields.remember_request(at_ms, None);
+            }
             JobChange::Run { occurrence, scheduled_at_ms, by }
             | JobChange::Request { occurrence, scheduled_at_ms, by, .. }
                 if !is_paused =>
