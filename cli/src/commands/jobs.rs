@@ -64,7 +64,8 @@ pub(crate) struct Jobs {
     #[arg(long, requires = "subject", conflicts_with = "max_age")]
     forget: bool,
     /// Have a scheduler run the job now, and wait for the start. KEY repeats a failed or missed
-    /// run, such as 2026-12-26T03:00. If no scheduler starts it, the exit code is 1.
+    /// run, such as 2026-12-26T03:00. The exit code is 0 once the run has started, and 1 if
+    /// no scheduler starts it.
     #[arg(long, value_name = "KEY", group = "control", num_args = 0..=1, action = clap::ArgAction::Set)]
     run: Option<Vec<String>>,
     /// With --run KEY: run it even if it is done. Needs the right to revoke.

@@ -446,8 +446,13 @@ export interface components {
              *     scheduled occurrence with attempts gets no more.
              */
             attention?: string | null;
-            /** @description With `out_of_attempts`: why it gets no more. */
+            /** @description With `out_of_attempts`: which occurrence gets no more, and why. */
             cause?: string | null;
+            /**
+             * Format: int64
+             * @description Interruptions delay the next attempt of its latest occurrence until this time.
+             */
+            delayed_until_ms?: number | null;
             /**
              * @description Those of its last nine requests that have expired or were withdrawn, newest first. The request's
              *     `attempts` limits them too.

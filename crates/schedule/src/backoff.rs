@@ -32,7 +32,8 @@ impl Backoff {
     /// `None` if the occurrence is given up.
     pub(crate) fn delay_ms(self) -> Option<u64> {
         let losses = if Bug::LossesNotPaced.is_planted() { 0 } else { self.losses };
-        DELAYS_MS.get(losses.max(self.interruptions / INTERRUPTIONS_A_LEVEL) as usize).copied()
+        let level = losses.max(self.interruptions / INTERRUPTIONS_A_LEVEL) as usize;
+        DELAYS_MS.get(if Bug::NeverGivenUp.is_planted() { level.min(5) } else { level }).copied()
     }
 
     /// Counts an attempt that started `gap_ms` after the previous one.

@@ -227,7 +227,7 @@ impl Schedule {
 
     /// The next whole minute after `at` that may be an occurrence: its local time matches, or the
     /// clocks change.
-    fn candidate_after(&self, at: u64) -> Option<u64> {
+    pub(crate) fn candidate_after(&self, at: u64) -> Option<u64> {
         let from = at.checked_add(MINUTE_MS)?;
         let local = self.zone.to_datetime(instant(from)?);
         let dates = (0..SEARCH_DAYS_MAX).zip(successors(Some(local.date()), |date| date.tomorrow().ok()));
@@ -241,7 +241,7 @@ impl Schedule {
     }
 
     /// Like [`Schedule::candidate_after`], backwards.
-    fn candidate_before(&self, at: u64) -> Option<u64> {
+    pub(crate) fn candidate_before(&self, at: u64) -> Option<u64> {
         let from = at.checked_sub(MINUTE_MS)?;
         let local = self.zone.to_datetime(instant(from)?);
         let dates = (0..SEARCH_DAYS_MAX).zip(successors(Some(local.date()), |date| date.yesterday().ok()));

@@ -26,7 +26,7 @@ pub(crate) enum Ending {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Period {
     pub(crate) start_ms: u64,
-    /// The present while it runs. Its start if it was lost below cluster version 13.
+    /// For a running attempt, the current time. For one lost below cluster version 13, its start.
     pub(crate) end_ms: u64,
 }
 
@@ -59,6 +59,15 @@ impl Ledger<'_> {
             _ => reported_ms,
         };
         Period { start_ms: reported_ms, end_ms }
+    }
+
+    /// Like [`Ledger::period`], but an overrun ends with its grant.
+    pub(crate) fn held_period(&self, attempt: &Attempt) -> Period {
+        let mut period = self.period(attempt);
+        if let Some(GrantEnd::Expired { held_ms }) = self.grant_end(attempt) {
+            period.end_ms = period.end_ms.min(period.start_ms.saturating_add(held_ms));
+        }
+        period
     }
 
     pub(crate) fn has_overrun(&self, attempt: &Attempt) -> bool {

@@ -5,10 +5,11 @@ use std::cmp::Reverse;
 use api::calls::{JobRecordView, OccurrenceView};
 use api::wire::{JobAttempt, Occurrence, ScheduleView};
 use lease::job_records::OccurrenceSummary;
-use lease::{Attempt, AttemptOutcome, JOB_ATTEMPTS_MAX, Key};
+use lease::{Attempt, AttemptOutcome, JOB_ATTEMPTS_MAX, JOB_PAUSES_MAX, Key};
 
 use crate::ending::Ending;
-use crate::progress::Phase;
+use crate::planted::Bug;
+use crate::progress::{Phase, Progress};
 use crate::state::Ledger;
 use crate::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
@@ -30,7 +31,10 @@ impl Ledger<'_> {
         let mut rows: Vec<_> =
             self.record.occurrences.iter().map(|it| self.row(it, schedule.as_ref())).collect();
         let mut view = JobRecordView::default();
-        let cause = self.why_given_up(&rows);
+        let latest = rows.iter().filter_map(|it| Some((it.scheduled_at_ms?, it.key.as_str()))).max();
+        let progress = latest.map(|(_, key)| self.progress(key)).unwrap_or_default();
+        let cause = self.why_given_up(&progress);
+        view.delayed_until_ms = self.delay_end(&progress).filter(|_| cause.is_none());
         view.attention = self.attention(cause.is_some()).map(str::to_owned);
         view.cause = cause.filter(|_| view.attention.as_deref() == Some(OUT_OF_ATTEMPTS));
         view.job.namespace = key.namespace.to_string();
@@ -87,7 +91,7 @@ impl Ledger<'_> {
                 && !summary.is_some_and(|it| self.state.is_running(&it.last))
             {
                 view.missed.push(occurrence.key.clone());
-                view.overdue += u64::from(!has_recovered);
+                view.overdue += u64::from(!has_recovered && !Bug::OverdueHidden.is_planted());
                 "missed"
             } else {
                 "due"
@@ -111,9 +115,15 @@ impl Ledger<'_> {
     fn knows(&self, schedule: &Schedule, occurrence: &Occurrence, following: u64) -> bool {
         let Occurrence { key, scheduled_at_ms: at } = occurrence;
         let record = &self.record;
-        let is_registered = record.registration.as_ref().is_some_and(|it| it.since_ms <= *at)
-            // A job that has returned to its schedule after longer has missed nothing.
-            || (self.follows_run(schedule, *at) && !self.ran_otherwise_since(schedule, following));
+        // A canary may have replaced the registration. But a job that ran under another schedule
+        // meanwhile has missed nothing, and neither has one whose pause is no longer kept.
+        let was_replaced = || {
+            self.follows_run(schedule, *at)
+                && !self.ran_otherwise_since(schedule, following)
+                && record.pauses.get(JOB_PAUSES_MAX - 1).is_none_or(|oldest| oldest.at_ms <= *at)
+        };
+        let is_registered =
+            record.registration.as_ref().is_some_and(|it| it.since_ms <= *at) || was_replaced();
         let is_forgotten = record
             .forgotten
             .as_ref()
@@ -131,19 +141,26 @@ impl Ledger<'_> {
         is_given_up.then_some(OUT_OF_ATTEMPTS)
     }
 
-    /// Why the latest scheduled occurrence with attempts gets no more.
-    fn why_given_up(&self, rows: &[OccurrenceView]) -> Option<String> {
-        let (_, key) = rows.iter().filter_map(|it| Some((it.scheduled_at_ms?, it.key.as_str()))).max()?;
-        let progress = self.progress(key);
+    /// Why an occurrence gets no more attempts.
+    fn why_given_up(&self, progress: &Progress<'_>) -> Option<String> {
         let has_ended = progress.phase != Phase::Succeeded;
         let last = progress.last.filter(|last| has_ended && !self.state.is_running(last.attempt))?;
         let limit = self.details(last.attempt).and_then(|it| it.attempts_max);
-        let given_up = progress.delay_ms(limit, true).err();
-        // Without a limit, only another process would try again, and overrun too.
-        if last.ending == Ending::Overrun && (limit.is_none() || given_up.is_some()) {
-            return Some(format!("its last attempt {OVERRUN}"));
-        }
-        given_up
+        let why = match (last.ending, progress.delay_ms(limit, true)) {
+            (Ending::Overrun, Err(why)) => format!("{why}. The last one {OVERRUN}"),
+            (Ending::Overrun, Ok(_)) if limit.is_none() => {
+                format!("its last attempt {OVERRUN}. Only a new process may try it again")
+            }
+            (_, result) => result.err()?,
+        };
+        Some(format!("for {}, {why}", last.attempt.report.occurrence))
+    }
+
+    /// When an interrupted occurrence may start again, if that is yet to come.
+    fn delay_end(&self, progress: &Progress<'_>) -> Option<u64> {
+        let last = progress.last.filter(|_| progress.phase == Phase::Interrupted)?;
+        Some(last.period.start_ms.saturating_add(progress.backoff.delay_ms()?))
+            .filter(|end| *end > self.clock_ms)
     }
 
     fn is_over_time(&self, attempt: &Attempt) -> bool {

@@ -12,8 +12,8 @@ use crate::seconds;
 use crate::state::Ledger;
 
 const RETRY_AFTER_DEFAULT_MS: u64 = 10_000;
-/// After a delay, the processes that are newer than the last start are this much ahead. A
-/// deployment is about to stop the others.
+/// After a delay, processes older than the last start wait this much longer, because a deployment
+/// may be about to stop them.
 const HEAD_START_MS: u64 = 5_000;
 
 impl Progress<'_> {
@@ -43,13 +43,13 @@ impl Progress<'_> {
     /// The least time between two starts, or why the occurrence is given up.
     pub(crate) fn delay_ms(&self, limit: Option<u32>, is_restart: bool) -> Result<u64, String> {
         let failures = self.failures;
-        if let Some(limit) = limit.filter(|limit| failures >= *limit) {
+        if let Some(limit) = limit.filter(|limit| failures >= *limit && !Bug::LimitIgnored.is_planted()) {
             return Err(format!("{failures} of its attempts failed, and the limit is {limit}"));
         }
         let delay_ms = self
             .backoff
             .delay_ms()
-            .ok_or("too many of its attempts were interrupted, as when a job kills or blocks its process")?;
+            .ok_or("too many of its attempts were interrupted, as by six crashes or two overruns")?;
         let restart_backoff =
             if is_restart && limit.is_none() { self.restart_backoff } else { Backoff::default() };
         let restart_delay_ms = restart_backoff
@@ -63,6 +63,7 @@ impl Ledger<'_> {
     /// Why a pause excludes a scheduled time.
     pub(crate) fn pause(&self, at: u64) -> Option<String> {
         match self.record.paused() {
+            _ if Bug::PauseIgnored.is_planted() => None,
             Some(pause) => Some(format!("{} has paused it", Quoted(pause.by.as_str()))),
             None => self.was_paused(at).then(|| "it was paused at that time".to_owned()),
         }

@@ -7,13 +7,15 @@
 use api::calls::GetPlan;
 use api::wire::{Occurrence, SchedulePlan};
 use lease::Quoted;
+use lease::job_records::RunRequest;
 
+use crate::ending::Ending;
 use crate::limits::too_late;
 use crate::planted::Bug;
 use crate::progress::{Phase, Progress};
 use crate::registration::UNREGISTERED;
 use crate::state::{Ledger, Marker};
-use crate::{CATCH_UP_DEFAULT_MS, CATCH_UP_MIN_MS, SKEW_MAX_MS, Schedule};
+use crate::{CATCH_UP_DEFAULT_MS, CATCH_UP_MIN_MS, Schedule};
 
 /// The pause before a scheduler gets the same offer again.
 const OFFER_AGAIN_MS: u64 = 10_000;
@@ -102,18 +104,26 @@ impl<'a> Offers<'a> {
         let request = self.ledger.request().filter(|_| state.live.is_none())?;
         let key = request.occurrence.as_str();
         let progress = self.ledger.progress(key);
-        // After that time, the marker of a run with `--at-most-once` may be gone.
-        let remember_ms = self.schedule.remember_ms(self.current.scheduled_at_ms, self.runner.catch_up_ms);
-        let is_remembered = progress.last.is_none_or(|last| {
-            self.ledger.clock_ms.saturating_sub(last.period.start_ms) + SKEW_MAX_MS
-                < remember_ms.min(state.cooldown_max_ms)
-        });
         let is_open = matches!(progress.phase, Phase::Due | Phase::Interrupted | Phase::Failed);
-        if !is_open || !is_remembered || state.marker(key) != Marker::Free {
+        if !is_open || state.marker(key) != Marker::Free || !self.has_reliable_marker(request, &progress) {
             return None;
         }
         let ready = progress.next_start(self.runner, request.at_ms).ok()?.max(request.at_ms);
         Some((Occurrence { key: key.to_owned(), scheduled_at_ms: request.scheduled_at_ms }, ready))
+    }
+
+    /// Whether a free marker proves that no run of a request had `--at-most-once`. The cooldown of
+    /// such a run begins at its start, and a request can outlast it.
+    fn has_reliable_marker(&self, request: &RunRequest, progress: &Progress<'_>) -> bool {
+        let start_ms =
+            progress.last.map_or_else(|| self.ledger.earliest_start(request), |it| it.period.start_ms);
+        // The cooldown depends on the gap at the time of the offer.
+        let offered_in =
+            self.schedule.until(start_ms).take(2).chain(self.schedule.until(request.at_ms).take(1));
+        let cooldowns = offered_in.map(|it| self.schedule.remember_ms(it.scheduled_at_ms, None));
+        let cooldown_ms = cooldowns.fold(self.ledger.state.cooldown_max_ms, u64::min);
+        // The margin covers the members' clocks, and a late report.
+        self.runner.attempts.is_some() || self.ledger.clock_ms.saturating_sub(start_ms) < cooldown_ms / 10 * 9
     }
 
     /// The earliest time at which the scheduler may try the latest occurrence.
@@ -144,7 +154,10 @@ impl<'a> Offers<'a> {
         let tries_once = self.runner.attempts.is_none();
         match progress.phase {
             Phase::Succeeded => Err(Omission::Silent),
-            Phase::Stopped => Err(Omission::Warning("a revoke or a pause has stopped it".to_owned())),
+            Phase::Stopped => Err(Omission::Warning(match progress.last.map(|it| it.ending) {
+                Some(Ending::Revoke) => "its last attempt was revoked".to_owned(),
+                _ => "the job was paused after its last attempt".to_owned(),
+            })),
             Phase::Due => self.check_lateness(),
             Phase::Failed if !tries_once => Ok(()),
             Phase::Failed | Phase::Tried if self.has_tried() => Err(Omission::Silent),
@@ -192,7 +205,11 @@ impl<'a> Offers<'a> {
 
     fn check_within(&self, catch_up: u64, limit: u64) -> Result<(), Omission> {
         let late = self.runner.now_ms - self.current.scheduled_at_ms;
-        if late > limit { Err(Omission::Warning(too_late(late, catch_up))) } else { Ok(()) }
+        if late > limit && !Bug::CatchUpIgnored.is_planted() {
+            Err(Omission::Warning(too_late(late, catch_up)))
+        } else {
+            Ok(())
+        }
     }
 
     /// Warns of the scheduled times that this scheduler leaves out.

@@ -1,6 +1,6 @@
 //! Planted bugs, which the explorer must catch. Only this crate's own tests can enable one.
 
-/// A wrong rule. Most were once released.
+/// A wrong rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     OverrunIsLoss,
@@ -21,6 +21,13 @@ pub(crate) enum Bug {
     EarlyStartAddsLoss,
     OffersNotPaced,
     SuccessRepeated,
+    DroppedRepeatRuns,
+    LateStandbyTries,
+    CatchUpIgnored,
+    LimitIgnored,
+    PauseIgnored,
+    NeverGivenUp,
+    OverdueHidden,
 }
 
 #[cfg(test)]

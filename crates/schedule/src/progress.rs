@@ -8,7 +8,7 @@ use crate::ending::{Ending, Period};
 use crate::planted::Bug;
 use crate::state::Ledger;
 
-/// The state of an occurrence. Any limit may have given it up besides: see `limits`.
+/// The state of an occurrence. `limits` decides separately whether it is given up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// No attempt has begun.
@@ -30,7 +30,7 @@ pub(crate) enum Phase {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Progress<'a> {
     pub(crate) phase: Phase,
-    /// Whether a request asks for it. The other fields then omit the attempts before that.
+    /// Whether a request asks for it.
     pub(crate) is_requested: bool,
     /// The last attempt that has begun.
     pub(crate) last: Option<LastAttempt<'a>>,
@@ -50,9 +50,10 @@ pub(crate) struct LastAttempt<'a> {
 }
 
 impl<'a> Progress<'a> {
-    fn add(&mut self, last: LastAttempt<'a>) {
+    /// `has_asked` is true if it is certain that its runner asked for a verdict.
+    fn add(&mut self, last: LastAttempt<'a>, has_asked: bool) {
         let since = |previous: LastAttempt<'_>| last.period.start_ms.saturating_sub(previous.period.start_ms);
-        let gap_ms = self.last.map_or(u64::MAX, since);
+        let gap_ms = self.last.filter(|_| !has_asked).map_or(u64::MAX, since);
         self.backoff.add(last.ending, gap_ms);
         self.restart_backoff
             .add(if last.ending == Ending::Failure { Ending::Loss } else { last.ending }, gap_ms);
@@ -67,14 +68,14 @@ impl<'a> Progress<'a> {
 impl Ledger<'_> {
     pub(crate) fn progress(&self, key: &str) -> Progress<'_> {
         let request = self.request_for(key);
-        let mut progress =
-            self.fold(key, request.map_or((0, 0), |it| (it.attempts_before, it.failures_before)));
+        let before = self.counted_request(key).map_or((0, 0), |it| (it.attempts_before, it.failures_before));
+        let mut progress = self.fold(key, before);
         progress.is_requested = request.is_some();
         let has_succeeded = match request {
             Some(request) if request.is_again => {
                 self.attempts_since(key, request.attempts_before).iter().any(|it| it.has_succeeded())
             }
-            _ => self.has_succeeded(key),
+            _ => self.has_succeeded(key) || self.is_still_done(key),
         };
         progress.phase = match progress.last {
             _ if has_succeeded => Phase::Succeeded,
@@ -85,7 +86,7 @@ impl Ledger<'_> {
         progress
     }
 
-    /// Omits that many of the first attempts, and of the first failures.
+    /// Skips the attempts and failures that came before a request.
     fn fold(&self, key: &str, (attempts_before, failures_before): (u32, u32)) -> Progress<'_> {
         let Some(summary) = self.record.summary(key) else { return Progress::default() };
         let attempts = self.attempts_since(key, attempts_before);
@@ -104,7 +105,9 @@ impl Ledger<'_> {
             ..Progress::default()
         };
         for (attempt, ending) in attempts.into_iter().zip(endings) {
-            progress.add(LastAttempt { attempt, ending, period: self.period(attempt) });
+            // Members of 0.1.4 allowed such starts without a delay, and may have given them up.
+            let has_asked = self.details(attempt).is_some_and(|it| it.attempts_max.is_some());
+            progress.add(LastAttempt { attempt, ending, period: self.period(attempt) }, has_asked);
         }
         progress
     }

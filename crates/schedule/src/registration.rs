@@ -52,7 +52,10 @@ impl Ledger<'_> {
     pub(crate) fn follows_run(&self, schedule: &Schedule, at: u64) -> bool {
         let previous = schedule.until(at.saturating_sub(1)).next();
         let summary = previous.and_then(|it| self.record.summary(&it.key));
-        summary.is_some_and(|it| it.last.report.schedule.as_deref() == Some(schedule.text()))
+        // A later backfill of that time proves nothing.
+        summary
+            .map(|it| &it.last.report)
+            .is_some_and(|it| it.schedule.as_deref() == Some(schedule.text()) && it.started_at_ms < at)
             && !Bug::PreviousTimeIgnored.is_planted()
     }
 

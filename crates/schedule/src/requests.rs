@@ -3,6 +3,7 @@
 use api::calls::{DroppedRequest, RequestedRun};
 use lease::job_records::RunRequest;
 
+use crate::ending::Period;
 use crate::planted::Bug;
 use crate::state::Ledger;
 use crate::{POLL_MAX_MS, REMEMBER_MIN_MS, SKEW_MAX_MS};
@@ -41,11 +42,45 @@ impl Ledger<'_> {
     /// the runs in its way. Later runs do not count, or a frequent job would keep it for ever.
     pub(crate) fn expiry(&self, at_ms: u64) -> u64 {
         let wait_ms = WAIT_MS.min(self.state.cooldown_max_ms);
-        let periods = self.state.job.recent().iter().map(|it| self.period(it));
-        let in_the_way = periods.filter(|it| {
+        let in_the_way = self.held_periods().filter(|it| {
             it.start_ms < at_ms.saturating_add(wait_ms) && !Bug::RequestExpiresDuringRun.is_planted()
         });
         in_the_way.map(|it| it.end_ms.min(self.clock_ms)).fold(at_ms, u64::max).saturating_add(wait_ms)
+    }
+
+    /// The earliest time at which a run could have begun for a request, without a report.
+    pub(crate) fn earliest_start(&self, request: &RunRequest) -> u64 {
+        let current = self.held_periods().filter(|it| it.start_ms <= request.at_ms);
+        current.map(|it| it.end_ms).fold(request.at_ms, u64::max)
+    }
+
+    /// When the recent attempts held the job's lease.
+    fn held_periods(&self) -> impl Iterator<Item = Period> {
+        self.state.job.recent().iter().map(|it| self.held_period(it))
+    }
+
+    /// Whether a key still counts as done, because the request that freed its marker never ran.
+    pub(crate) fn is_still_done(&self, key: &str) -> bool {
+        let attempts = self.record.summary(key).map_or(0, |it| it.attempts);
+        let is_unused =
+            |it: &RunRequest| it.is_again && it.occurrence.as_str() == key && it.attempts_before == attempts;
+        self.all_requests().any(is_unused)
+            && self.request_for(key).is_none()
+            && !Bug::DroppedRepeatRuns.is_planted()
+    }
+
+    /// The request from which the attempts of a key count. An expired one still does if it has
+    /// begun, so that its expiry allows no further attempt.
+    pub(crate) fn counted_request(&self, key: &str) -> Option<&RunRequest> {
+        let served = self.record.earlier_requests.iter().filter(|it| it.is_served).map(|it| &it.request);
+        let mut past = self.record.request.iter().chain(served);
+        self.request_for(key)
+            .or_else(|| past.find(|it| it.occurrence.as_str() == key && self.record.has_begun(it)))
+    }
+
+    /// The remembered requests, newest first.
+    pub(crate) fn all_requests(&self) -> impl Iterator<Item = &RunRequest> {
+        self.record.request.iter().chain(self.record.earlier_requests.iter().map(|it| &it.request))
     }
 
     /// Whether its key has succeeded while the request was on its way.
@@ -64,11 +99,11 @@ impl Ledger<'_> {
         reply
     }
 
-    /// The remembered requests for which no run has begun, or will. Newest first.
+    /// The remembered requests that expired or were withdrawn before a run began. Newest first.
     pub(crate) fn dropped_requests(&self) -> impl Iterator<Item = DroppedRequest> {
         let expired =
             self.record.request.iter().filter(|it| !self.record.has_begun(it) && self.request().is_none());
-        let earlier = self.record.earlier_requests.iter().filter(|it| !it.has_begun);
+        let earlier = self.record.earlier_requests.iter().filter(|it| !it.is_served);
         let all = expired.map(|it| (it, None)).chain(earlier.map(|it| (&it.request, it.withdrawn_at_ms)));
         all.filter(|(it, _)| !self.is_needless(it) && !Bug::DroppedRequestsHidden.is_planted()).map(
             |(request, withdrawn_at_ms)| {

@@ -27,7 +27,7 @@ pub struct RunOrder {
 /// What the server does for a [`RunOrder`], in the order of these fields.
 #[derive(Clone, Debug)]
 pub struct RunDecision {
-    /// The request to store. `None` if the job already has it.
+    /// The request to store, at the time in `reply`. `None` if the job already has it.
     pub change: Option<JobChange>,
     /// The grant of the marker whose cooldown must end.
     pub cooldown: Option<Token>,
@@ -74,55 +74,67 @@ impl Ledger<'_> {
                 .map_err(|(code, why)| refuse(code, why).in_field("key"))?,
             None => self.new_occurrence(&schedule),
         };
+        let is_again = self.is_done(&occurrence.key) && order.again;
         let Some(waiting) = self.waiting_request() else {
-            return self.new_request(order, occurrence, poll_ms);
+            return self.new_request(order, occurrence, is_again, poll_ms);
         };
         let key = waiting.occurrence.as_str();
-        let is_same_key = key == occurrence.key && (waiting.is_again || !order.again);
+        let is_same_key = key == occurrence.key && (waiting.is_again || !is_again);
         if is_same_key || (order.key.is_none() && schedule.find(key).is_none()) {
-            return Ok(self.stored(waiting, poll_ms));
+            // A repeat of this call must find that request too, even after its run.
+            let change = order.id.is_some().then(|| self.change_for(order, waiting));
+            return Ok(RunDecision { change, ..self.stored(waiting, poll_ms) });
         }
         let why = format!(
             "the request for {key} still waits for a scheduler, and a job has one at a time. To withdraw it, \
-             pause and resume the job"
+             pause and resume the job. That also ends the retries of its latest occurrence"
         );
         Err(refuse(Code::Held, why))
     }
 
     fn request_with_id(&self, order: &RunOrder) -> Option<&RunRequest> {
         let id = order.id.as_ref().filter(|_| !Bug::RequestIdIgnored.is_planted())?;
-        let earlier = self.record.earlier_requests.iter().map(|it| &it.request);
-        self.record.request.iter().chain(earlier).find(|it| it.id.as_ref() == Some(id))
+        self.all_requests().find(|it| it.id.as_ref() == Some(id))
     }
 
     fn stored(&self, request: &RunRequest, poll_ms: u64) -> RunDecision {
         // The first call may have failed between its two steps.
-        let repeats_success = request.is_again && self.waiting_request() == Some(request);
+        let repeats_success =
+            request.is_again && self.waiting_request().is_some_and(|it| it.at_ms == request.at_ms);
         let cooldown = self.cooldown(request.occurrence.as_str()).filter(|_| repeats_success);
         RunDecision { change: None, cooldown, reply: self.describe_request(request, poll_ms) }
     }
 
-    fn new_request(&self, order: &RunOrder, due: Occurrence, poll_ms: u64) -> Result<RunDecision, Problem> {
+    fn new_request(
+        &self,
+        order: &RunOrder,
+        due: Occurrence,
+        is_again: bool,
+        poll_ms: u64,
+    ) -> Result<RunDecision, Problem> {
         let Occurrence { key, scheduled_at_ms } = due;
         let occurrence = Name::parse(&key).map_err(|why| Problem::new(Code::BadName, why.to_string()))?;
-        let by = order.by.clone();
-        let request = self.record.new_request(occurrence.clone(), scheduled_at_ms, by.clone(), self.clock_ms);
-        let change =
-            if self.state.cluster_version < RUN_REQUESTS_SINCE || Bug::RequestsNotOrdered.is_planted() {
-                JobChange::Run { occurrence, scheduled_at_ms, by }
-            } else {
-                let follows = self.record.request_count;
-                JobChange::Request {
-                    occurrence,
-                    scheduled_at_ms,
-                    by,
-                    id: order.id.clone(),
-                    is_again: order.again,
-                    follows,
-                }
-            };
-        let cooldown = self.cooldown(&key).filter(|_| order.again);
-        Ok(RunDecision { change: Some(change), cooldown, reply: self.describe_request(&request, poll_ms) })
+        let mut request =
+            self.record.new_request(occurrence, scheduled_at_ms, order.by.clone(), self.clock_ms);
+        request.is_again = is_again;
+        Ok(RunDecision {
+            change: Some(self.change_for(order, &request)),
+            cooldown: self.cooldown(&key).filter(|_| is_again),
+            reply: self.describe_request(&request, poll_ms),
+        })
+    }
+
+    fn change_for(&self, order: &RunOrder, request: &RunRequest) -> JobChange {
+        let RunRequest { occurrence, scheduled_at_ms, by, is_again, .. } = request.clone();
+        if self.state.cluster_version < RUN_REQUESTS_SINCE || Bug::RequestsNotOrdered.is_planted() {
+            return JobChange::Run { occurrence, scheduled_at_ms, by };
+        }
+        let follows = self.record.request_count;
+        JobChange::Request { occurrence, scheduled_at_ms, by, id: order.id.clone(), is_again, follows }
+    }
+
+    fn is_done(&self, key: &str) -> bool {
+        self.has_succeeded(key) || self.cooldown(key).is_some() || self.is_still_done(key)
     }
 
     fn cooldown(&self, key: &str) -> Option<Token> {
@@ -141,27 +153,29 @@ impl Ledger<'_> {
     fn repeatable(&self, schedule: &Schedule, key: &str, again: bool) -> Result<Occurrence, (Code, String)> {
         let summary = self.record.summary(key);
         let scheduled = schedule.find(key).filter(|it| it.scheduled_at_ms <= self.clock_ms);
-        let Some(occurrence) = scheduled.or_else(|| summary.and_then(|_| schedule.find_with_seconds(key)))
+        let is_known = summary.is_some() || self.all_requests().any(|it| it.occurrence.as_str() == key);
+        let Some(occurrence) = scheduled.or_else(|| schedule.find_with_seconds(key).filter(|_| is_known))
         else {
             let latest = schedule.until(self.clock_ms).next().unwrap_or_default().key;
             let why = format!(
-                "{} is no past time of its schedule, and no key of a recent run. Give a key such as {latest}, or none",
+                "{} is neither a past time of its schedule nor the key of a recent request. Give a key such as {latest}, or none",
                 Quoted(key)
             );
             return Err((Code::BadRequest, why));
         };
-        let marker = self.state.marker(key);
         if summary.is_some_and(|it| self.state.is_running(&it.last)) {
             return Err((Code::Held, format!("{key} is running. Wait for its end")));
         }
-        if marker == Marker::Taken {
+        if self.state.marker(key) == Marker::Taken {
             return Err((Code::Cooldown, format!("a runner has just taken {key}. Wait for its end")));
         }
         if again {
             return Ok(occurrence);
         }
-        if self.has_succeeded(key) || marker != Marker::Free {
-            let why = format!("{key} is done. To repeat it, add --again; for an extra run, give no key");
+        if self.is_done(key) {
+            let state =
+                if self.has_succeeded(key) { "is done" } else { "counts as done, as with --at-most-once" };
+            let why = format!("{key} {state}. To repeat it, add --again; for an extra run, give no key");
             return Err((Code::Cooldown, why));
         }
         let at = occurrence.scheduled_at_ms;

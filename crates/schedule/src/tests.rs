@@ -52,6 +52,19 @@ fn both_searches_find_what_a_walk_finds() {
     }
 }
 
+/// A scrape searches 64 occurrences for each dead job.
+#[test]
+fn search_needs_one_step_between_changes_of_the_clocks() {
+    for (cron, gap) in [("7 3 * * *", DAY_MS), ("7 3 5 * *", 31 * DAY_MS)] {
+        let schedule = Schedule::parse(cron, "Europe/London").unwrap();
+        let at = ms("2027-01-05T03:07");
+        assert_eq!(
+            [schedule.candidate_before(at), schedule.candidate_after(at)],
+            [Some(at - gap), Some(at + gap)]
+        );
+    }
+}
+
 #[test]
 fn start_may_be_early_but_not_stale() {
     let at = ms("2027-01-05T03:00");

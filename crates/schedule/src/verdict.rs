@@ -47,9 +47,9 @@ fn earliest_start(
 ) -> Result<u64, Denial> {
     let progress = ledger.progress(key);
     let is_done = progress.phase == Phase::Succeeded
-        && !repeats_by_hand(runner, &progress)
+        && (!repeats_by_hand(runner, &progress) || ledger.is_still_done(key))
         && !Bug::SuccessRepeated.is_planted();
-    let done = || Denial::TooLate("it has succeeded".to_owned());
+    let done = || Denial::TooLate("it is done".to_owned());
     if let Some(request) = ledger.request_for(key) {
         return if is_done {
             Err(done())
@@ -97,8 +97,12 @@ fn repeats_by_hand(runner: &GetPlan, progress: &Progress<'_>) -> bool {
 fn check_standby(runner: &GetPlan, progress: &Progress<'_>, at: u64) -> Result<(), Denial> {
     let late = runner.started_ms.saturating_sub(at);
     let catch_up = runner.catch_up_ms.unwrap_or(CATCH_UP_DEFAULT_MS);
-    let is_own_try = progress.phase == Phase::Failed && runner.attempts.is_none();
-    if is_own_try && late > catch_up { Err(Denial::TooLate(too_late(late, catch_up))) } else { Ok(()) }
+    let is_no_crash =
+        progress.phase == Phase::Stopped || (progress.phase == Phase::Failed && runner.attempts.is_none());
+    if is_no_crash && late > catch_up && !Bug::LateStandbyTries.is_planted() {
+        return Err(Denial::TooLate(too_late(late, catch_up)));
+    }
+    Ok(())
 }
 
 /// Applies the limit for catching up to a run that cron has started.

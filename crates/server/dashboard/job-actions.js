@@ -2,6 +2,7 @@
 
 /** @import { Action } from "./actions.js" */
 import { html } from "./dom.js";
+import { checkbox } from "./widgets.js";
 
 export const JOB_ACTIONS_VERSION = 12;
 
@@ -13,14 +14,16 @@ export function run(key) {
   const effect = key
     ? `One of the job's schedulers runs the occurrence ${key}.`
     : "One of the job's schedulers starts an extra run. It replaces no scheduled occurrence.";
+  const again = html("input", { type: "checkbox" });
   return {
     verb: "Run",
     content: [
       html("p", {}, effect),
       html("p", {}, "A job that only cron starts has no scheduler."),
+      key && checkbox("Run it even if it counts as done, as with --at-most-once.", again),
     ],
     path: "v1/jobs/run",
-    fields: () => ({ key }),
+    fields: () => ({ key, again: again.checked || undefined }),
     outcome: "The run was requested.",
   };
 }
@@ -31,7 +34,7 @@ export function pause() {
     verb: "Pause",
     content: [
       html("p", {}, "No run starts until you resume the job, and a waiting request is withdrawn."),
-      html("p", {}, "A run that has started continues."),
+      html("p", {}, "A run that has started continues. A retry that waits is dropped."),
       html("p", {}, "Runners of 0.1.3 ignore the pause if they are queued or started by cron."),
     ],
     path: "v1/jobs/pause",

@@ -60,10 +60,7 @@ function pauseBanner({ paused_by: by = "", paused_at_ms: time }) {
 function requestBanner({ request, attempts }, now) {
   if (!request) return undefined;
   const { key, by, at_ms, expires_at_ms, poll_ms } = request;
-  const facts = [
-    `The run ${key} was requested by `,
-    userText(by),
-    ` at ${timeOfDay(at_ms)}. `];
+  const facts = [`The run ${key} was requested by `, userText(by), ` at ${timeOfDay(at_ms)}. `];
   if (attempts.some(({ state }) => state === "running"))
     return banner("accent", ...facts, "It waits for the end of the current run.");
   facts.push(`The request expires at ${timeOfDay(expires_at_ms)}. `);
@@ -74,8 +71,10 @@ function requestBanner({ request, attempts }, now) {
 }
 
 /** @param {Job} job */
-function causeBanner({ cause }) {
-  return cause !== undefined && banner("bad", `The latest occurrence is out of attempts: ${cause}.`);
+function attemptsBanner({ cause, delayed_until_ms: until }) {
+  if (cause !== undefined) return banner("bad", `Out of attempts: ${cause}.`);
+  const delay = "The latest occurrence keeps being interrupted. Its next attempt is not before";
+  return until !== undefined && banner("warning", `${delay} ${timeOfDay(until)}.`);
 }
 
 /** @param {Job} job */
@@ -181,7 +180,7 @@ export function jobCards(job, now, offer) {
     Namespace: job.namespace !== "default" && userText(job.namespace),
   });
   return [
-    card("Job", pauseBanner(job), causeBanner(job), requestBanner(job, now), facts),
+    card("Job", pauseBanner(job), attemptsBanner(job), requestBanner(job, now), facts),
     occurrencesCard(job, now, offer),
     droppedRequestsCard(job),
     earlierAttemptsCard(job, now),

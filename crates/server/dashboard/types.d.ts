@@ -197,6 +197,7 @@ export interface Job extends LeaseKey {
   reasons: Record<string, string | undefined>;
   attention?: string;
   cause?: string;
+  delayed_until_ms?: number;
   dropped_requests?: { key: string; by: string; at_ms: number; state: string }[];
   paused_by?: string;
   paused_at_ms?: number;

@@ -113,7 +113,7 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             # The key must be a past time of the job's schedule, and `again` needs one.
             return fields.get("key") is not None or bool(fields.get("again"))
         case "/v1/jobs/run", "bad_request", "id":
-            return len(value.encode()) > 64
+            return len(str(value).encode()) > 64
         case "/v1/jobs/may-start", "bad_request", "key":
             # It shares its parameters with the plan, for which the key is optional.
             return fields.get("key") is None

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use api::calls::{Call, PauseJob, Reply, RequestedRun, RunJob};
+use api::calls::{Call, DroppedRequest, PauseJob, Reply, RequestedRun, RunJob};
 use api::rules::{JOB_RECORDS_SINCE, RUN_REQUESTS_SINCE};
 use api::wire::{JobAttempt, ListJobs};
 use serde_json::json;
 
 use super::records::Records;
-use super::{Jobs, subject};
+use super::{Jobs, subject, view};
 use crate::connect::unexpected_reply;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, format_seconds, print_done, say};
@@ -26,7 +26,7 @@ pub(super) async fn pause(args: &Jobs, mut records: Records<'_>, name: &str) -> 
     records.change(Call::PauseJob(call)).await?;
     if args.pause {
         say(
-            "a run that has begun continues. Runners of 0.1.3 ignore the pause if they are queued, or if cron starts them",
+            "a run that has begun continues, but waiting requests and retries end. Runners of 0.1.3 ignore the pause if they are queued, or if cron starts them",
         );
     }
     let result = if args.pause { "paused" } else { "resumed" };
@@ -83,6 +83,7 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
         );
         return Err(Failure::new(Exit::Refused, "not_started", message));
     };
+    let attempt = attempt.map_err(|it| Failure::new(Exit::Refused, "not_started", view::dropped(&it)))?;
     let json = json!({"namespace": args.cluster.namespace, "name": name, "attempt": attempt});
     let rows = [vec![attempt.occurrence, attempt.state, attempt.holder]];
     let summary = format!("{} has started", subject(args, name));
@@ -90,13 +91,22 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
 }
 
 /// Waits for an attempt of the request. A failed read is repeated, because the request is stored.
-async fn start(records: &Records<'_>, list: ListJobs, request: &RequestedRun) -> JobAttempt {
+async fn start(
+    records: &Records<'_>,
+    list: ListJobs,
+    request: &RequestedRun,
+) -> Result<JobAttempt, DroppedRequest> {
     loop {
-        let page = records.read(list.clone()).await.unwrap_or_default();
-        let mut occurrences = page.jobs.into_iter().flat_map(|job| job.occurrences);
-        let begun = occurrences.find(|it| it.key == request.key && it.attempts > request.attempts_before);
+        let job = records.read(list.clone()).await.unwrap_or_default().jobs.pop().unwrap_or_default();
+        let begun = job
+            .occurrences
+            .into_iter()
+            .find(|it| it.key == request.key && it.attempts > request.attempts_before);
         if let Some(attempt) = begun.and_then(|it| it.last) {
-            return attempt;
+            return Ok(attempt);
+        }
+        if let Some(dropped) = job.dropped_requests.into_iter().find(|it| it.at_ms == request.at_ms) {
+            return Err(dropped);
         }
         tokio::time::sleep(READ_EVERY).await;
     }

@@ -95,12 +95,15 @@ pub(super) fn notes(record: &JobRecordView) -> Vec<String> {
             utc(request.expires_at_ms)
         ));
     }
+    if let Some(until_ms) = record.delayed_until_ms {
+        notes.push(format!("keeps being interrupted, so its next attempt is not before {}", utc(until_ms)));
+    }
     match record.attention.as_deref() {
         Some("over_time") => notes.push("has passed its time limit".to_owned()),
         Some("out_of_attempts") => {
             let cause = record.cause.as_ref().map(|it| format!(": {}", escaped(it))).unwrap_or_default();
             notes.push(format!(
-                "is out of attempts{cause}; repeat it with --run KEY, or if cron starts it, with --once-for KEY"
+                "is out of attempts{cause}. Repeat it with --run KEY, or if cron starts it, with --once-for KEY"
             ));
         }
         _ => {}

@@ -190,10 +190,15 @@ impl JobRequest {
             api::NAMESPACE_DEFAULT => String::new(),
             namespace => format!(" --namespace {}", server::shell_quoted(namespace)),
         };
-        let Some(flags) = repeat_flags(args, key, source) else {
+        // The line of a scheduler cannot take `--once-for`.
+        let is_requestable =
+            args.repeat && report.cooldown_ms.is_none() && report.outcome != Outcome::Conflict;
+        let Some(flags) = repeat_flags(args, key, source).filter(|_| !is_requestable) else {
             let name = server::shell_quoted(&args.names[0]);
-            let again = if report.cooldown_ms.is_some() { " --again" } else { "" };
-            return say(format!("to repeat this run, use: tenure jobs {name} --run {key}{again}{namespace}"));
+            return say(match report.cooldown_ms {
+                Some(_) => format!("to request another run, use: tenure jobs {name} --run{namespace}"),
+                None => format!("to repeat this run, use: tenure jobs {name} --run {key}{namespace}"),
+            });
         };
         if report.outcome == Outcome::Conflict {
             // The holder may be running this very occurrence.

@@ -115,7 +115,10 @@ pub struct JobRecordView {
     /// scheduled occurrence with attempts gets no more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attention: Option<String>,
-    /// With `out_of_attempts`: why it gets no more.
+    /// Interruptions delay the next attempt of its latest occurrence until this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delayed_until_ms: Option<u64>,
+    /// With `out_of_attempts`: which occurrence gets no more, and why.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// The principal that has paused it.

@@ -35,6 +35,7 @@ impl World {
                     self.cluster.release(token, 0);
                 }
             }
+            Event::Poll => self.cluster.has_changed = true,
             Event::Tick => {}
         }
     }
@@ -215,18 +216,14 @@ impl World {
         for (caller, RunDecision { change, cooldown, reply }) in
             Vec::from_iter(calls.into_iter().filter_map(decide))
         {
-            let is_stored = change.is_some();
-            if change.is_some_and(|it| self.cluster.change_job(self.cluster.now, it).is_err()) {
+            if change.is_some_and(|it| self.cluster.change_job(reply.at_ms, it).is_err()) {
                 continue;
             }
             if let Some(token) = cooldown.filter(|_| again) {
                 self.cluster.apply(Command::EndCooldown { token }).unwrap();
             }
-            // A call that has joined another caller's request leaves no id.
-            if is_stored || self.trace.requests.iter().any(|it| it.caller == caller) {
-                let version = self.cluster.version();
-                self.trace.requests.push(Request { caller, key: reply.key, again, at: reply.at_ms, version });
-            }
+            let version = self.cluster.version();
+            self.trace.requests.push(Request { caller, key: reply.key, again, at: reply.at_ms, version });
         }
     }
 }

@@ -39,6 +39,7 @@ pub(super) enum Violation {
     // Nothing starts later than the user allowed.
     TooLate,
     Revived,
+    StartedInPause,
 }
 
 type Verdict = Result<(), Violation>;
@@ -64,11 +65,16 @@ pub(super) fn judge(fleet: &Fleet, night: &Night, trace: &Trace, page: &JobRecor
         let is_earlier =
             |it: &&Run| it.key == run.key && request.is_none_or(|request| request.at <= it.start);
         let earlier = Vec::from_iter(trace.runs[..at].iter().filter(is_earlier));
+        let is_in_pause = |time: u64| trace.pauses.iter().any(|it| it.0 < time && time < it.1);
+        let is_scheduled = run.key == trace.tonight.key && request.is_none();
+        let is_paused = is_in_pause(run.start)
+            || (is_scheduled && is_in_pause(run.start.min(trace.tonight.scheduled_at_ms)));
+        forbid(run.has_asked && is_paused, Violation::StartedInPause)?;
         judge.check_once(run, &trace.runs[..at])?;
-        // Without reports, the cluster knows too little.
-        if !earlier.iter().any(|it| it.lacks_report) {
+        // Without reports, the cluster knows too little. After a success, only that check applies.
+        if !earlier.iter().any(|it| it.lacks_report || it.end_by(run.start) == Some(End::Success)) {
             judge.check_bounds(run, &earlier)?;
-            if run.key == trace.tonight.key && request.is_none() {
+            if is_scheduled {
                 judge.check_lateness(run, &earlier)?;
             }
         }
@@ -129,6 +135,8 @@ impl Judge<'_> {
             let is_early = |(end, how)| how == End::Failure && run.start < end + self.fleet.retry_after_ms;
             return forbid(previous.end.is_some_and(is_early), Violation::NotPaced);
         }
+        let is_extra_run = run.key.len() > self.trace.tonight.key.len();
+        forbid(is_extra_run && run.has_asked && failures > 0, Violation::RequestRunTwice)?;
         // After an interruption or a request, a process may get another offer.
         let is_undisturbed =
             failures == earlier.len() && !self.night.has(|it| matches!(it, Fault::Requests { .. }));
@@ -141,11 +149,15 @@ impl Judge<'_> {
     }
 
     fn check_once(&self, run: &Run, all_earlier: &[Run]) -> Verdict {
+        // A request that has expired has freed the marker, so runners of 0.1.3 may pass.
+        let is_dropped = |request: &Request| {
+            let expiry = request.at + 15 * MINUTE_MS;
+            let is_in_the_way = |it: &Run| it.start < expiry && it.end_by(request.at - TTL_MS - 1).is_none();
+            run.has_asked && run.start > expiry && !all_earlier.iter().any(is_in_the_way)
+        };
         let is_asked_again = |since: u64| {
-            self.trace
-                .requests
-                .iter()
-                .any(|it| it.again && it.key == run.key && (since..=run.start).contains(&it.at))
+            let mut repeats = self.trace.requests.iter().filter(|it| it.again && it.key == run.key);
+            repeats.any(|it| (since..=run.start).contains(&it.at) && !is_dropped(it))
         };
         let forbids_repeat = |earlier: &Run| match earlier.end {
             _ if earlier.key != run.key || is_asked_again(earlier.start) => false,
@@ -170,7 +182,16 @@ impl Judge<'_> {
                 Violation::TooLate,
             );
         }
-        let is_late = run.offer > at + self.fleet.catch_up_ms.unwrap_or(HOUR_MS) + slack_ms;
+        let deadline = at + self.fleet.catch_up_ms.unwrap_or(HOUR_MS) + slack_ms;
+        let is_no_crash = |last: &&Run| match last.end_by(run.start) {
+            Some(End::Revoke) => last.version >= 13,
+            end => end == Some(End::Failure) && run.attempts.is_none() && last.end_version >= 12,
+        };
+        forbid(
+            run.has_asked && run.process_start > deadline && earlier.last().is_some_and(is_no_crash),
+            Violation::TooLate,
+        )?;
+        let is_late = run.offer > deadline;
         let Some(previous) = earlier.iter().rfind(|it| it.start <= run.offer) else {
             return forbid(is_late, Violation::TooLate);
         };
@@ -194,7 +215,7 @@ impl Judge<'_> {
     /// Whether the night began with all schedulers idle, at a version that has records.
     fn starts_calmly(&self) -> bool {
         let evening = self.trace.tonight.scheduled_at_ms - 4 * HOUR_MS;
-        let is_over = |end: u64| end + HOUR_MS < evening;
+        let is_over = |end: u64| end < evening - HOUR_MS;
         self.trace.runs[..self.trace.first_run].iter().all(|it| it.end.is_some_and(|end| is_over(end.0)))
             && self.trace.pauses.iter().all(|it| is_over(it.1) || it.0 > evening)
             && self.trace.version >= 12
@@ -205,11 +226,13 @@ impl Judge<'_> {
     }
 
     fn last_night_ran(&self) -> bool {
-        let last = self.trace.runs[..self.trace.first_run].iter().rfind(|it| it.key.ends_with("T03:00"));
         let last_night = self.trace.tonight.scheduled_at_ms - 24 * HOUR_MS;
         let yesterday =
             jiff::Timestamp::from_millisecond(last_night as i64).unwrap().strftime("%FT03:00").to_string();
-        last.is_some_and(|it| it.key == yesterday && !it.lacks_report && !it.is_canary)
+        let last = self.trace.runs_of(&yesterday).next_back();
+        last.is_some_and(|it| {
+            !it.lacks_report && !it.is_canary && it.start + SKEW_MS < self.trace.tonight.scheduled_at_ms
+        })
     }
 
     fn check_continuation(&self) -> Verdict {
@@ -268,7 +291,7 @@ impl Judge<'_> {
         for time in &trace.late_exits {
             let has_begun = self.tonight.iter().any(|it| is_known(it) && it.start < *time);
             let is_done = self.tonight.iter().any(|it| it.end_by(*time) == Some(End::Success));
-            forbid(has_begun && !is_done, Violation::FalseSuccess)?;
+            forbid(has_begun && !is_done && !self.fleet.at_most_once, Violation::FalseSuccess)?;
         }
         let overdue = self.page.job.schedule.as_ref().map_or(0, |it| it.overdue);
         let is_running = trace.runs.iter().any(|it| it.end.is_none());
@@ -293,10 +316,20 @@ impl Judge<'_> {
     }
 
     fn check_request(&self, request: &Request) -> Verdict {
-        let first = self.trace.requests.iter().find(|it| it.caller == request.caller).unwrap();
-        forbid((&first.key, first.at) != (&request.key, request.at), Violation::RequestRunTwice)?;
+        let mut since_first = self.trace.requests.iter().skip_while(|it| it.caller != request.caller);
+        let first = since_first.next().unwrap();
+        // A job remembers only its last nine calls.
+        if since_first.filter(|it| it.caller != request.caller).count() >= 8 {
+            return Ok(());
+        }
+        forbid(
+            first.version >= 13 && (&first.key, first.at) != (&request.key, request.at),
+            Violation::RequestRunTwice,
+        )?;
         let mut runs = self.trace.runs_of(&request.key);
-        if runs.any(|it| it.start >= request.at || (!request.again && it.ended(End::Success))) {
+        let makes_needless =
+            |it: &Run| it.ended(End::Success) && (!request.again || it.end_by(request.at - 1).is_none());
+        if runs.any(|it| it.start >= request.at || makes_needless(it)) {
             return Ok(());
         }
         let is_its = |key: &str, at| key == request.key && at == request.at;

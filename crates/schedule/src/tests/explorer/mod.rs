@@ -45,7 +45,7 @@ mod slow {
     use crate::planted::{Bug, PLANTED};
 
     /// Each planted bug, and the promise that it breaks.
-    const BUGS: [(Bug, Violation); 18] = [
+    const BUGS: [(Bug, Violation); 25] = [
         (Bug::OverrunIsLoss, Violation::OverrunRepeated),
         (Bug::LossesNotPaced, Violation::NotPaced),
         (Bug::RestartsNotPaced, Violation::TooManyRestarts),
@@ -64,6 +64,13 @@ mod slow {
         (Bug::EarlyStartAddsLoss, Violation::WorkLost),
         (Bug::OffersNotPaced, Violation::Spin),
         (Bug::SuccessRepeated, Violation::SuccessRepeated),
+        (Bug::DroppedRepeatRuns, Violation::SuccessRepeated),
+        (Bug::LateStandbyTries, Violation::TooLate),
+        (Bug::CatchUpIgnored, Violation::TooLate),
+        (Bug::LimitIgnored, Violation::TooManyFailures),
+        (Bug::PauseIgnored, Violation::StartedInPause),
+        (Bug::NeverGivenUp, Violation::TooManyStarts),
+        (Bug::OverdueHidden, Violation::NightVanished),
     ];
     const SEEDS_FOR_A_BUG: u64 = 6_000;
 

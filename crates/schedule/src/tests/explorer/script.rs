@@ -180,6 +180,11 @@ impl Night {
                         Fault::Downtime(pick(rng, &[5 * MINUTE_MS, 4 * HOUR_MS])),
                     ));
                 }
+                // No scheduler is up for this request, so it expires.
+                request @ Fault::Requests { keys: Keys::Again, .. } if rng.random_bool(0.5) => {
+                    faults.push((offset, Fault::Downtime(20 * MINUTE_MS)));
+                    faults.push((offset + MINUTE_MS as i64, request));
+                }
                 fault => faults.push((offset, fault)),
             }
         }

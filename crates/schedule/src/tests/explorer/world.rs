@@ -56,6 +56,8 @@ pub(super) enum Event {
     },
     /// Another program takes the job's lease for a moment.
     Touch,
+    /// All idle schedulers poll, although nothing has changed.
+    Poll,
     /// A grant expires.
     Tick,
 }
@@ -188,6 +190,7 @@ impl World {
         for replica in self.fleet.replicas.clone().into_iter().filter(|it| it.is_cron) {
             self.after(EVENING_MS.strict_add_signed(-replica.skew_ms), Event::Start(replica));
         }
+        self.after(DAY_MS - 2 * POLL_MS, Event::Poll);
         self.keep_history(lease::HISTORY_MAX);
         self.night = night;
         self.trace.tonight = tonight;

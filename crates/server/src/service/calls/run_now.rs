@@ -2,6 +2,7 @@
 
 use api::calls::{Reply, RequestedRun, RunJob};
 use api::wire::{Code, Problem, Revoke};
+use lease::job_records::JobChange;
 use lease::{JOB_RECORDS_SINCE, Key, MARKER_INFIX, REQUEST_ID_BYTES_MAX, RUN_REQUESTS_SINCE, Reason, Token};
 use schedule::{RunDecision, RunOrder, Schedule};
 
@@ -31,22 +32,17 @@ impl Service {
             let scope = Scope::Lease { namespace: &call.namespace, name: &marker(call, key), holder: None };
             self.access_control.check(caller, Operation::EndCooldown, scope).map_err(rights::denial)?;
         }
-        let (mut decision, now_ms) = self.decide_run(&job, &order).await?;
+        let mut decision = self.decide_run(&job, &order).await?;
         if let Some(change) = decision.change.take() {
             // A marker with an invalid name would end the job's schedulers.
             parse::name(&marker(call, &decision.reply.key))?;
-            match self
-                .commit(caller, prepare::change_job(job.clone(), now_ms, change, call.deadline_ms))
-                .await
-            {
-                Ok(_) => {}
+            match self.store(caller, &job, &decision, change, call).await {
+                Ok(()) => {}
                 // Another request or a pause has come first. Answer as if this call had followed it.
                 Err(problem) if problem.code == Code::Late => {
-                    (decision, _) = self.decide_run(&job, &order).await?;
-                    if decision.change.is_some() {
-                        let message = "the request arrived after its deadline, or after another change of the job. \
-                                       Nothing was done; try again";
-                        return Err(Problem::new(Code::Late, message));
+                    decision = self.decide_run(&job, &order).await?;
+                    if let Some(change) = decision.change.take() {
+                        self.store(caller, &job, &decision, change, call).await?;
                     }
                 }
                 Err(problem) => return Err(problem),
@@ -58,13 +54,29 @@ impl Service {
         Ok(decision.reply)
     }
 
-    /// Also returns the time of the decision.
-    async fn decide_run(&self, job: &Key, order: &RunOrder) -> Result<(RunDecision, u64), Problem> {
+    async fn store(
+        &self,
+        caller: &Caller,
+        job: &Key,
+        decision: &RunDecision,
+        change: JobChange,
+        call: &RunJob,
+    ) -> Result<(), Problem> {
+        let prepared = prepare::change_job(job.clone(), decision.reply.at_ms, change, call.deadline_ms);
+        match self.commit(caller, prepared).await {
+            Err(problem) if problem.code == Code::Late => {
+                let message = "the request arrived after its deadline, or after another change of the job. \
+                               Nothing was done; try again";
+                Err(Problem::new(Code::Late, message))
+            }
+            result => result.map(drop),
+        }
+    }
+
+    async fn decide_run(&self, job: &Key, order: &RunOrder) -> Result<RunDecision, Problem> {
         let is_new_call = order.again || order.id.is_some();
         self.read_barrier_at(if is_new_call { RUN_REQUESTS_SINCE } else { JOB_RECORDS_SINCE }).await?;
-        let now_ms = wall_millis();
-        let state = self.job_state(job, order.key.as_deref());
-        Ok((state.at(now_ms).decide_run(order, self.poll_ms())?, now_ms))
+        self.job_state(job, order.key.as_deref()).at(wall_millis()).decide_run(order, self.poll_ms())
     }
 
     /// Frees the marker of a key that is done. The request is stored first, so that no marker is

@@ -1,0 +1,137 @@
+//! When an occurrence is offered again, and when it is given up.
+
+use super::*;
+
+#[test]
+fn attempts_are_paced_for_any_number_of_replicas() {
+    for replicas in [1, 12] {
+        let mut fleet = Fleet::new();
+        fleet.options.attempts = Some(4);
+        assert_eq!(fleet.run(replicas, 2 * HOUR_MS, Some(Failed)), [0, 10, 30, 70]);
+        assert_eq!(fleet.view().attention.unwrap(), "out_of_attempts");
+        fleet.request(Some(TONIGHT)).unwrap();
+        assert_eq!(fleet.run(replicas, 3 * HOUR_MS, Some(Failed)), [0, 10, 30, 70]);
+        fleet.request(Some(TONIGHT)).unwrap();
+        assert_eq!(fleet.run(replicas, HOUR_MS, Some(Succeeded)), [0]);
+        assert_eq!(fleet.view().attention, None);
+    }
+}
+
+#[test]
+fn without_a_limit_each_process_tries_once_and_one_tries_a_request() {
+    let mut fleet = Fleet::new();
+    assert_eq!(fleet.run(3, 2 * HOUR_MS, Some(Failed)), [0, 0, 0]);
+    fleet.request(None).unwrap();
+    assert_eq!(fleet.run(3, HOUR_MS, Some(Failed)), [0]);
+}
+
+#[test]
+fn retries_end_at_the_next_scheduled_time() {
+    let mut fleet = Fleet::new();
+    fleet.options.attempts = Some(u32::MAX);
+    fleet.options.retry_after_ms = Some(10 * HOUR_MS);
+    assert_eq!(fleet.run(2, 33 * HOUR_MS, Some(Failed)), [0, 10 * 3_600, 24 * 3_600]);
+    assert_eq!(fleet.verdict(TONIGHT), "out_of_attempts");
+}
+
+#[test]
+fn losses_are_paced_until_the_sixth() {
+    let mut fleet = Fleet::new();
+    assert_eq!(fleet.run(1, 3 * HOUR_MS, None), [0, 10, 45, 170, 655, 2_580]);
+    assert_eq!(fleet.view().attention.unwrap(), "out_of_attempts");
+    assert_eq!(fleet.verdict(TONIGHT), "out_of_attempts");
+}
+
+#[test]
+fn interrupted_occurrence_stays_due_unless_catching_up_is_limited() {
+    for (catch_up, starts) in [(None, 1), (Some(HOUR_MS), 0)] {
+        let mut fleet = Fleet::new();
+        fleet.options.catch_up_ms = catch_up;
+        fleet.attempt(TONIGHT, None);
+        fleet.now += 2 * HOUR_MS;
+        assert_eq!(fleet.run(12, 3 * HOUR_MS, Some(Succeeded)).len(), starts);
+    }
+}
+
+#[test]
+fn four_shutdowns_count_as_one_loss() {
+    let mut fleet = Fleet::new();
+    fleet.reason = Reason::parse("shutdown").ok();
+    assert_eq!(fleet.run(1, 4 * HOUR_MS, Some(Terminated)).len(), 24);
+}
+
+#[test]
+fn only_a_holders_first_termination_without_a_reason_is_a_shutdown() {
+    assert_eq!(Fleet::new().run(1, 4 * HOUR_MS, Some(Terminated)).len(), 7);
+}
+
+#[test]
+fn job_without_a_record_is_offered_once_with_a_warning() {
+    let mut fleet = Fleet::new();
+    fleet.state = JobState { lacks_room: true, cooldown_max_ms: 30 * DAY_MS, ..JobState::default() };
+    let mut scheduler = fleet.scheduler();
+    let step = fleet.ask(&mut scheduler).step;
+    assert!(step.due.is_some() && step.warnings[0].contains("--attempts"));
+    fleet.now += MINUTE_MS;
+    assert_eq!(fleet.ask(&mut scheduler).step.due, None);
+}
+
+#[test]
+fn crashes_that_an_earlier_release_gave_up_stay_given_up() {
+    let mut fleet = Fleet::new();
+    fleet.options.attempts = Some(4);
+    for _ in 0..10 {
+        fleet.attempt(TONIGHT, None);
+        fleet.now += 25_000;
+    }
+    assert!(fleet.run(1, 12 * HOUR_MS, None).is_empty());
+}
+
+#[test]
+fn standby_whose_wait_times_out_gets_no_further_offer_during_the_run() {
+    let mut fleet = Fleet::new();
+    fleet.attempt(TONIGHT, None);
+    let mut scheduler = fleet.scheduler();
+    fleet.state.live = Some(fleet.state.job.recent()[0].token);
+    fleet.state.markers = vec![(TONIGHT.to_owned(), Marker::Taken)];
+    let offers = [1, 2].map(|_| {
+        fleet.now += MINUTE_MS;
+        fleet.ask(&mut scheduler).step.due.is_some()
+    });
+    assert_eq!(offers, [true, false]);
+}
+
+#[test]
+fn nothing_is_offered_again_if_it_may_be_done_or_was_revoked() {
+    let changes: [fn(&mut Fleet); 4] = [
+        |it| {
+            it.reason = Reason::parse("revoked").ok();
+            it.attempt(TONIGHT, Some(Terminated));
+        },
+        |it| it.state.markers = vec![(TONIGHT.to_owned(), Marker::Done(it.table.next_token()))],
+        |it| it.state.revoked = Some(it.state.job.recent()[0].token),
+        |it| it.attempt(TONIGHT, Some(Succeeded)),
+    ];
+    for change in changes {
+        let mut fleet = Fleet::new();
+        fleet.attempt(TONIGHT, None);
+        change(&mut fleet);
+        fleet.now += 2 * HOUR_MS;
+        assert_eq!(fleet.ask(&mut fleet.scheduler()).step.due, None);
+    }
+}
+
+#[test]
+fn refused_scheduler_gets_an_offer_every_ten_seconds_until_the_catch_up_ends() {
+    let mut fleet = Fleet::new();
+    fleet.schedule = fleet.schedule.clone().prepared(fleet.now).unwrap();
+    let mut scheduler = fleet.scheduler();
+    let mut offers = 0;
+    for _ in 0..2 * 3_600 {
+        fleet.now += 1_000;
+        let step = fleet.ask(&mut scheduler).step;
+        assert!(step.warnings.is_empty());
+        offers += step.due.iter().count();
+    }
+    assert_eq!(offers, 360);
+}
