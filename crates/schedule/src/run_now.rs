@@ -101,7 +101,10 @@ impl Ledger<'_> {
         // The first call may have failed between its two steps.
         let repeats_success =
             request.is_again && self.waiting_request().is_some_and(|it| it.at_ms == request.at_ms);
-        let cooldown = self.cooldown(request.occurrence.as_str()).filter(|_| repeats_success);
+        // A marker that is newer than the last attempt may be that of this request's unreported run.
+        let last = self.record.summary(request.occurrence.as_str()).map(|it| it.last.token);
+        let cooldown =
+            self.cooldown(request.occurrence.as_str()).filter(|it| repeats_success && Some(*it) < last);
         RunDecision { change: None, cooldown, reply: self.describe_request(request, poll_ms) }
     }
 

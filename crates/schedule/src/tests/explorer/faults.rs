@@ -60,6 +60,8 @@ impl World {
                     .running()
                     .filter(|id| length_ms > MARGIN_MS && self.processes[id].wake > now + MARGIN_MS);
                 self.cluster.now += length_ms;
+                // The lease clock has stood still, so grants expire later than their ticks.
+                self.after(TTL_MS + 1, Event::Tick);
                 if let Some(id) = running {
                     self.interrupt(id, End::Outage);
                 }

@@ -61,7 +61,8 @@ pub(super) fn judge(fleet: &Fleet, night: &Night, trace: &Trace, page: &JobRecor
     forbid(trace.has_spun, Violation::Spin)?;
     let judge = Judge { fleet, night, trace, page, tonight: trace.runs_of(&trace.tonight.key).collect() };
     for (at, run) in trace.runs.iter().enumerate().skip(trace.first_run) {
-        let request = trace.requests.iter().rfind(|it| it.key == run.key && it.at <= run.start);
+        let request =
+            trace.requests.iter().filter(|it| it.key == run.key && it.at <= run.start).max_by_key(|it| it.at);
         let is_earlier =
             |it: &&Run| it.key == run.key && request.is_none_or(|request| request.at <= it.start);
         let earlier = Vec::from_iter(trace.runs[..at].iter().filter(is_earlier));
@@ -196,8 +197,10 @@ impl Judge<'_> {
             return forbid(is_late, Violation::TooLate);
         };
         let Some((end, how)) = previous.end.filter(|it| it.0 < run.offer) else { return Ok(()) };
-        let is_resumed =
-            self.trace.pauses.iter().any(|(_, until)| (end + TTL_MS + 1..=run.offer).contains(until));
+        // In an outage, the grant of a dead runner lasts beyond its ttl.
+        let has_outage = self.night.has(|it| matches!(it, Fault::Outage(_)));
+        let is_resumed = !(has_outage && how == End::Death)
+            && self.trace.pauses.iter().any(|(_, until)| (end + TTL_MS + 1..=run.offer).contains(until));
         let is_stopped =
             (how == End::Revoke && previous.version >= 13) || (is_resumed && previous.version >= 12);
         forbid(
@@ -329,7 +332,7 @@ impl Judge<'_> {
         let mut runs = self.trace.runs_of(&request.key);
         let makes_needless =
             |it: &Run| it.ended(End::Success) && (!request.again || it.end_by(request.at - 1).is_none());
-        if runs.any(|it| it.start >= request.at || makes_needless(it)) {
+        if runs.any(|it| it.start >= request.at || it.lacks_report || makes_needless(it)) {
             return Ok(());
         }
         let is_its = |key: &str, at| key == request.key && at == request.at;

@@ -112,3 +112,31 @@ fn request_needs_an_open_key_and_expires() {
     fleet.now += POLL_MAX_MS;
     assert_eq!(fleet.ask(&mut fleet.scheduler()).step.due, None);
 }
+
+#[test]
+fn repeat_of_again_frees_only_the_marker_of_an_earlier_attempt() {
+    let mut fleet = Fleet::new();
+    fleet.upgrade();
+    let [old_marker, _] = [0, 1].map(|_| {
+        let token = fleet.table.next_token();
+        fleet.attempt(TONIGHT, None);
+        token
+    });
+    let by = Reason::parse("me").unwrap();
+    let order = RunOrder {
+        name: "job".to_owned(),
+        key: Some(TONIGHT.to_owned()),
+        id: Some(by.clone()),
+        by,
+        again: true,
+    };
+    let decide = |fleet: &mut Fleet, marker| {
+        fleet.state.markers = vec![(TONIGHT.to_owned(), Marker::Done(marker))];
+        fleet.state.at(fleet.now).decide_run(&order, 0).unwrap()
+    };
+    let first = decide(&mut fleet, old_marker);
+    fleet.change(first.change.unwrap());
+    assert_eq!(decide(&mut fleet, old_marker).cooldown, Some(old_marker));
+    let new_marker = fleet.table.next_token();
+    assert_eq!(decide(&mut fleet, new_marker).cooldown, None);
+}
