@@ -47,7 +47,7 @@ fn earliest_start(
 ) -> Result<u64, Denial> {
     let progress = ledger.progress(key);
     let is_done = progress.phase == Phase::Succeeded
-        && (!repeats_by_hand(runner, &progress) || ledger.is_still_done(key))
+        && !repeats_by_hand(runner, ledger, key)
         && !Bug::SuccessRepeated.is_planted();
     let done = || Denial::TooLate("it is done".to_owned());
     if let Some(request) = ledger.request_for(key) {
@@ -89,8 +89,13 @@ fn earliest_start(
 
 /// Whether a user has ended the cooldown of a success, and then run the job's line. A runner that
 /// was already waiting holds the marker only because the successful one has lost it.
-fn repeats_by_hand(runner: &GetPlan, progress: &Progress<'_>) -> bool {
-    !runner.repeat && progress.last.is_none_or(|last| last.period.end_ms < runner.started_ms)
+fn repeats_by_hand(runner: &GetPlan, ledger: &Ledger<'_>, key: &str) -> bool {
+    // A standby may have started before the success was reported, so that need not be the last attempt.
+    let success = ledger.state.job.last_success().filter(|it| it.report.occurrence.as_str() == key);
+    let mut attempts = success.into_iter().chain(ledger.record.summary(key).map(|it| &it.last));
+    !runner.repeat
+        && attempts.all(|it| ledger.period(it).end_ms < runner.started_ms)
+        && !ledger.is_still_done(key)
 }
 
 /// A scheduler that came too late for the occurrence has queued only to take over a crash.

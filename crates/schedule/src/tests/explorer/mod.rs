@@ -86,6 +86,14 @@ mod slow {
         println!("{nights} nights are clean");
     }
 
+    /// Seeds that have found a fault which the fixed ones miss. Any change of `script` outdates them.
+    #[test]
+    fn seeds_that_once_failed_keep_the_promises() {
+        for seed in [487_330, 787_554] {
+            assert_eq!(explore(seed), None);
+        }
+    }
+
     #[test]
     fn planted_bugs_are_caught() {
         let mut missed = Vec::new();
