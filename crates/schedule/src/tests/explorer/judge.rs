@@ -154,7 +154,10 @@ impl Judge<'_> {
         let is_dropped = |request: &Request| {
             let expiry = request.at + 15 * MINUTE_MS;
             let is_in_the_way = |it: &Run| it.start < expiry && it.end_by(request.at - TTL_MS - 1).is_none();
-            run.has_asked && run.start > expiry && !all_earlier.iter().any(is_in_the_way)
+            // A job remembers only its last nine calls.
+            let later_calls =
+                self.trace.requests.iter().filter(|it| (request.at..=run.start).contains(&it.at)).count();
+            run.has_asked && later_calls <= 9 && run.start > expiry && !all_earlier.iter().any(is_in_the_way)
         };
         let is_asked_again = |since: u64| {
             let mut repeats = self.trace.requests.iter().filter(|it| it.again && it.key == run.key);
