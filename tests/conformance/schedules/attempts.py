@@ -41,8 +41,8 @@ async def sole_runner_retries_until_it_succeeds(fleet: Fleet) -> None:
 async def each_replica_tries_once_by_default(fleet: Fleet) -> None:
     await (await fleet.start_run()).fail()
     await (await fleet.replicas[1].run()).fail()
-    # These plans outlast the default pause of 10 s, and its double.
-    await fleet.expect_idle(runs=2, plans=45)
+    # These plans outlast the delay of 35 s after two failures of processes that started late.
+    await fleet.expect_idle(runs=2, plans=80)
 
 
 @scenario(replicas=2)
