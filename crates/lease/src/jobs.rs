@@ -79,7 +79,7 @@ impl Job {
         self.record.insert(record)
     }
 
-    /// The attempts whose ends are not reported. A summary can have one that is no longer recent.
+    /// The attempts without a reported end, including older attempts that only a summary keeps.
     pub(crate) fn unreported(&self) -> impl Iterator<Item = &Attempt> {
         let summarized = self.record.iter().flat_map(|it| &it.occurrences).map(|it| &it.last);
         self.attempts.iter().chain(summarized).filter(|it| it.report.end.is_none())

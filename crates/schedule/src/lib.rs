@@ -17,8 +17,10 @@
 //! | `state`, `ending` | read a job from the table, and how each attempt has ended |
 //! | `progress`, `backoff` | fold an occurrence's attempts into its state |
 //! | `limits` | when its next attempt may start, and whether it gets one |
+//! | `offers`, `plan`, `verdict`, `health` | answer the three questions above |
 //! | `registration` | which schedule a job has, and since when |
 //! | `requests`, `run_now` | how long a request for a run lasts, and whether one is accepted |
+//! | `planted` | wrong rules that only the tests can enable |
 //!
 //! The tests in `tests::explorer` check the promises of docs/reference/contract.md on random nights.
 

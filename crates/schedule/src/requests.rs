@@ -38,8 +38,9 @@ impl Ledger<'_> {
         self.request().filter(|it| !self.record.has_begun(it) && !self.is_needless(it))
     }
 
-    /// When a request of this time expires, unless a scheduler has taken it. Its wait begins after
-    /// the runs in its way. Later runs do not count, or a frequent job would keep it for ever.
+    /// When a request of this time expires, unless a scheduler has taken it. The wait begins when
+    /// the current run ends, or any run that starts in the first 15 minutes. Later runs do not
+    /// count, because the request of a frequent job would then never expire.
     pub(crate) fn expiry(&self, at_ms: u64) -> u64 {
         let wait_ms = WAIT_MS.min(self.state.cooldown_max_ms);
         let in_the_way = self.held_periods().filter(|it| {

@@ -91,7 +91,7 @@ pub(super) enum Fault {
     Upgrade,
 }
 
-/// Replaces the schedulers in turn, always the one that runs the job first.
+/// Replaces the schedulers in turn. Each step stops the scheduler that runs the job, if it is old.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Deployment {
     pub(super) is_graceful: bool,
