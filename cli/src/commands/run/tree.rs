@@ -57,7 +57,7 @@ pub(crate) fn has_descendant_in_session(root: i32, leader: i32) -> io::Result<bo
     Ok(scan()? || scan()?)
 }
 
-/// Selects the processes in the caller's session, or in one that `leader` has started.
+/// Selects the processes of two sessions: the caller's, and the session that `leader` leads.
 pub(crate) fn session_filter(leader: i32) -> impl Fn(&Stat) -> bool {
     let own = stat(own_pid()).map(|stat| stat.session);
     move |stat| Some(stat.session) == own || stat.session == leader
