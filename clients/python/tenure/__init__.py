@@ -52,6 +52,7 @@ Modules:
     native     real threads under gevent
     timers     real time under freezegun
     fork       keeps a child process from using its parent's leases and connections
+    parking    parks the client's threads during a fork
     terminate  releases leases on SIGTERM
     testing    a temporary server and fake guards, for a program's tests; `kit` redirects to it
 """

@@ -5,6 +5,8 @@ and holds nothing. The child's copies of the sockets are also disconnected. Othe
 exits the inherited `async with` blocks, or closes the event loop, would disturb the parent's
 connections.
 
+`parking.py` keeps the child from inheriting locks that the client's threads hold.
+
 `os.fork` and `multiprocessing` run the hook at the end of this file. uWSGI and other C programs
 may fork without it. Their children do not run the inherited event loop, so checking the process
 id is enough.
@@ -20,6 +22,7 @@ import sys
 import weakref
 from typing import Any
 
+from . import parking
 from .native import original
 from .system import register_at_fork
 
@@ -37,6 +40,7 @@ def process() -> Process:
 
 def guard(connection: socket.socket) -> None:
     """Makes a socket of the running loop unusable for every child of this process."""
+    parking.note_dial()
     _loops.add(asyncio.get_running_loop())
     _sockets.add(connection)
 

@@ -9,7 +9,7 @@ import contextlib
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from . import native, timers
+from . import native, parking, timers
 
 Value = TypeVar("Value")
 
@@ -46,7 +46,8 @@ class Refreshed(Generic[Value]):
         def read() -> None:
             failure = None
             try:
-                self._last = self._read(self._last)
+                with parking.busy():
+                    self._last = self._read(self._last)
             except Exception as error:
                 failure = error
             with contextlib.suppress(RuntimeError):  # The loop is closed, and nothing waits for it.

@@ -8,7 +8,7 @@ import os
 import ssl
 from pathlib import Path
 
-from . import access, pem
+from . import access, parking, pem
 from .access import AccessFile
 from .mistakes import warn_once
 from .refresh import Refreshed
@@ -108,6 +108,7 @@ def _stamps(files: tuple[str | AccessFile | None, ...]) -> list[tuple[int, int, 
     return [stamp(one.path if isinstance(one, AccessFile) else one) for one in files if one]
 
 
+@parking.busy()
 def _load(files: tuple[str | AccessFile, str | None, str | None]) -> _FileContext:
     ca, cert, key = files
     made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -11,7 +11,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar
 
-from .. import blocks, native, signals
+from .. import blocks, native, parking, signals
 from ..blocks import Block
 from ..call import DEADLINE_SECONDS
 from ..fork import process
@@ -267,8 +267,7 @@ class Runner:
             return self._started[1]
 
     def _run(self, loop: asyncio.AbstractEventLoop, stop: asyncio.Event) -> None:
-        with contextlib.closing(loop):
-            loop.run_until_complete(self._live(stop))
+        parking.run_loop(loop, self._live(stop))
 
     async def _live(self, stop: asyncio.Event) -> None:
         await stop.wait()
