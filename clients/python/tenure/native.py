@@ -67,11 +67,14 @@ class Thread:
     def __init__(self, name: str, target: Callable[[], object]) -> None:
         self._target, self._has_ended = target, False
         self._thread: threading.Thread | None = None
+        #: The key of the thread in `sys._current_frames`.
+        self.ident: int | None
         if is_green():
-            original("_thread", "start_new_thread")(self._run, ())
+            self.ident = original("_thread", "start_new_thread")(self._run, ())
         else:
             self._thread = threading.Thread(target=self._run, name=name, daemon=True)
             self._thread.start()
+            self.ident = self._thread.ident
 
     def is_alive(self) -> bool:
         """Whether the target has not returned yet."""

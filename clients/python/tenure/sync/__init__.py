@@ -16,6 +16,7 @@ Modules:
     pool, connection       their connections
     green                  reaches a thread, or a greenlet of gevent
     runner                 the background thread and its event loop
+    deadline               ends a call at its deadline if that thread is stuck
     interrupt              raises an exception in a thread, to cancel its work
     shutdown               releases leases on SIGTERM and at exit
 """

@@ -3,16 +3,19 @@
 import asyncio
 import contextlib
 import functools
+import math
 from collections.abc import Awaitable, Callable, Iterator
 from typing import TypeVar
 
 from .. import election, guard, signals
 from ..arguments import Duration, check_parameters
+from ..call import DEADLINE_SECONDS
 from ..leadership import Health, Leadership, log_cancelled
 from ..namespace import DynamicNamespace
 from ..observe import Leader
 from ..outcome import Unavailable
 from . import shutdown
+from .deadline import wait_limit
 from .guard import Guard, check_function, check_result
 from .interrupt import Interruption
 from .runner import Runner, reject_event_loop
@@ -45,27 +48,30 @@ class Election:
                 won._grant.give_up("release", {})
 
         campaign = functools.partial(self._inner.campaign, value, timeout=timeout)
-        return self._wrap(self._runner().call(campaign, discard=discard, connects=False))
+        limit = wait_limit(timeout)
+        won = self._runner().call(campaign, discard=discard, connects=False, limit=limit)
+        return self._wrap(won)
 
     def proclaim(self, value: str) -> None:
         """Publishes a new value without an election. Raises LeaseLost if the term is over."""
-        self._call(lambda: self._inner.proclaim(value))
+        proclaim = functools.partial(self._inner.proclaim, value)
+        self._runner().call(proclaim, connects=False, limit=DEADLINE_SECONDS)
 
     def resign(self) -> None:
         """Ends this candidate's term, if it has one. During `lead`, a call from outside the work
         first cancels the work, and waits for its end."""
         if (held := self._inner._own.guard) is not None:
-            self._wrap(held)._give_up(self._inner.resign)
+            self._wrap(held)._give_up(self._inner.resign, math.inf)
 
     def leader(self) -> Leader | None:
         """The current leader, or None."""
-        return self._call(self._inner.leader)
+        return self._read(self._inner.leader, DEADLINE_SECONDS)
 
     def observe(self) -> Iterator[Leader | None]:
         """Yields the current leader, and then each new leader or value."""
         leaders = self._inner.observe()
         while True:
-            yield self._call(leaders.__anext__)
+            yield self._read(leaders.__anext__, math.inf)
 
     def lead(
         self,
@@ -106,8 +112,8 @@ class Election:
         """For a liveness probe. Sends no request, and does not block."""
         return self._inner.health()
 
-    def _call(self, work: Callable[[], Awaitable[Result]]) -> Result:
-        return self._runner().call(work, connects=False)
+    def _read(self, work: Callable[[], Awaitable[Result]], limit: float) -> Result:
+        return self._runner().call(work, connects=False, is_read=True, limit=limit)
 
     # Returns the work's result in a list, which is empty after a cancellation.
     def _serve_term(

@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import functools
 import inspect
+import math
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from datetime import timedelta
 from types import TracebackType
@@ -12,9 +14,11 @@ from .. import blocks, guard, holding, signals
 from ..arguments import Duration
 from ..belief import Lost
 from ..blocks import Block
+from ..call import DEADLINE_SECONDS
 from ..job_guard import JobGuard
-from ..outcome import TenureError, Unavailable
+from ..outcome import TenureError, Unavailable, Unknown
 from . import green, shutdown
+from .deadline import limit_of
 from .interrupt import Interruption, cancelled_calls
 from .runner import Runner, reject_event_loop
 
@@ -143,11 +147,20 @@ class Holding:
             if block.releases and self._release_young():
                 self._inner._is_finished = True
                 return None
-            return self._runner.call(lambda: self._inner._finish(block, error), is_release=True)
+            finish = functools.partial(self._inner._finish, block, error)
+            return self._runner.call(finish, is_release=True, limit=self._release_limit())
         except Unavailable:  # The session is closed or inherited.
             return self._inner._loss()
+        except Unknown:
+            if isinstance(self._inner, JobGuard):
+                raise
+            return self._inner._loss()  # As after any failed release, the grant ends at its ttl.
         finally:
             self._runner.leave(block)
+
+    # The end of a job waits through an outage, so it has no deadline.
+    def _release_limit(self) -> float:
+        return math.inf if isinstance(self._inner, JobGuard) else DEADLINE_SECONDS
 
     def _release_young(self) -> bool:
         reject_event_loop()
@@ -171,7 +184,12 @@ class Holding:
         if not isinstance(limit, int | float | None):
             raise TypeError(f"timeout is {timeout!r}: give seconds as a number, such as timeout=15")
         with contextlib.suppress(TimeoutError, Unavailable):
-            self._runner.call(lambda: asyncio.wait_for(event(), limit), connects=False)
+            self._runner.call(
+                lambda: asyncio.wait_for(event(), limit),
+                connects=False,
+                is_read=True,
+                limit=limit_of(limit),
+            )
 
     @contextlib.contextmanager
     def _block(self, interruption: Interruption) -> Iterator[None]:
@@ -194,9 +212,9 @@ class Holding:
         return all(grant.lost() is not None for grant in self._inner._grants)
 
     # Does nothing if all leases have ended, even if the session is closed or inherited.
-    def _give_up(self, call: Callable[[], Awaitable[None]]) -> None:
+    def _give_up(self, call: Callable[[], Awaitable[None]], limit: float) -> None:
         if self._inner._needs_ending():
-            self._runner.call(call, is_release=True)
+            self._runner.call(call, is_release=True, limit=limit)
 
 
 class Guard(Holding):
@@ -233,14 +251,15 @@ class Guard(Holding):
     def set_value(self, value: str) -> None:
         """Replaces the value that readers of the lease see."""
         self.ensure_held()
-        self._runner.call(lambda: self._inner.set_value(value))
+        self._runner.call(lambda: self._inner.set_value(value), limit=DEADLINE_SECONDS)
 
     def release(self, *, cooldown: Duration = 0) -> None:
         """Ends the grant. No client can claim the lease for `cooldown` seconds."""
         try:
             is_plain = type(cooldown) is int and cooldown == 0
             if self._inner._needs_ending() and not (is_plain and self._release_young()):
-                self._runner.call(lambda: self._inner.release(cooldown=cooldown), is_release=True)
+                release = functools.partial(self._inner.release, cooldown=cooldown)
+                self._runner.call(release, is_release=True, limit=self._release_limit())
         except BaseException as error:
             if not cooldown:
                 self._end_if_interrupted(error, Block(self._inner._grants, releases=True))
@@ -255,7 +274,7 @@ class Guard(Holding):
 
     def transfer(self, to: str, *, force: bool = False) -> None:
         """Hands the grant to another holder, which waits in the queue."""
-        self._give_up(lambda: self._inner.transfer(to, force=force))
+        self._give_up(lambda: self._inner.transfer(to, force=force), self._release_limit())
 
 
 class Guards(Holding, Mapping[str, Guard]):
@@ -269,7 +288,7 @@ class Guards(Holding, Mapping[str, Guard]):
 
     def release(self) -> None:
         """Releases all leases."""
-        self._give_up(self._inner.release)
+        self._give_up(self._inner.release, DEADLINE_SECONDS)
 
     def __getitem__(self, name: str) -> Guard:
         return self._guards[self._inner[name].name]

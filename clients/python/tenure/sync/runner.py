@@ -6,6 +6,7 @@ gets another runner there.
 
 import asyncio
 import contextlib
+import math
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -21,6 +22,7 @@ from ..links import CLOSED, inherited
 from ..outcome import Unavailable
 from ..session import Session
 from . import green, shutdown
+from .deadline import Deadline
 from .exchange import WAKE_SECONDS
 from .short import ShortLocks
 
@@ -74,13 +76,18 @@ class Runner:
         *,
         discard: Callable[[Result], None] | None = None,
         is_release: bool = False,
+        is_read: bool = False,
         connects: bool = True,
+        limit: float = math.inf,
     ) -> Result:
         """Runs `work` on the loop, in a copy of the caller's context, and waits for its result.
 
         If the caller is interrupted, the work is cancelled, or `discard` receives its result on the
         loop. A release is never cancelled, and also runs during a shutdown. Unless `connects` is
-        false, the first call on a session of `connect` fails if no member can be reached."""
+        false, the first call on a session of `connect` fails if no member can be reached.
+
+        If the loop is stuck after `limit` seconds, the call ends as after an interruption, and raises
+        Unknown. A read raises Unavailable."""
         reject_event_loop()
         thread, caller = self._start(), green.caller()
         finished: green.Mailbox[asyncio.Task[Result]] = green.Mailbox()
@@ -101,24 +108,31 @@ class Runner:
                 if not is_release:
                     task.cancel()
 
+        deadline = Deadline(limit, self.soon)
         try:
             self._mailboxes.add(finished)
             self.soon(begin)
-            ended, is_alive = None, True
-            while ended is None and is_alive:
+            while True:
                 # A greenlet that waits here survives a fork, but the thread does not.
                 is_alive = thread.is_alive() and not self.is_inherited()
-                ended = finished.get(self._wake_seconds(caller))
+                ended = finished.get(min(self._wake_seconds(caller), deadline.until_check()))
                 if not is_release:
                     shutdown.exit_if_stopping()
-            if ended is None or ended.cancelled():
-                raise Unavailable(CLOSED)
-            return ended.result()
+                if ended is not None and not ended.cancelled():
+                    return ended.result()
+                if ended is not None or not is_alive:
+                    raise Unavailable(CLOSED)
+                if deadline.is_missed():
+                    break
         except BaseException:
             self.soon(abandon)
             raise
         finally:
             self._mailboxes.discard(finished)
+        # In this order, a session that has never connected cannot send the call any more.
+        self.soon(abandon)
+        may_take_effect = not is_read and self.session._channel.links.has_connected
+        raise deadline.error(thread, may_take_effect)
 
     def is_caller_stopping(self) -> bool:
         """Whether the current thread has been told to exit, or has closed the session."""

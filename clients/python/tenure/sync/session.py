@@ -4,6 +4,7 @@ session, so the two cannot differ."""
 import asyncio
 import contextlib
 import functools
+import inspect
 import weakref
 from collections.abc import Awaitable, Callable
 from ssl import SSLContext
@@ -11,12 +12,14 @@ from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from .. import guard, session, watch
 from ..arguments import Duration, check_parameters
+from ..call import DEADLINE_SECONDS
 from ..fork import Process, process
 from ..holding import Holding
 from ..namespace import DynamicNamespace
 from ..outcome import Unavailable
 from ..schedule import Schedule
 from ..settings import Endpoints
+from .deadline import limit_of, wait_limit
 from .election import Election
 from .guard import Guard, Guards, check_function
 from .runner import Runner, reject_event_loop
@@ -63,9 +66,16 @@ def _wrapped(
     wrap: Callable[["Session", Inner], Result],
     connects: bool = True,
     short_verb: str | None = None,
+    is_read: bool = False,
 ) -> Callable[Concatenate["Session", Arguments], Result]:
     """The blocking form of a method. `wrap` converts its result. `Runner.call` describes
-    `connects`. With `short_verb`, the call can be a short lock."""
+    `connects` and `is_read`. With `short_verb`, the call can be a short lock."""
+    has_timeout = "timeout" in inspect.signature(method).parameters
+
+    def limit(options: dict[str, Any]) -> float:
+        if has_timeout:
+            return wait_limit(options.get("timeout"))
+        return limit_of(options.get("within", DEADLINE_SECONDS))
 
     def call(self: "Session", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
         inner, runner, began = self._inner, self._runner, 0
@@ -87,7 +97,12 @@ def _wrapped(
             take = prepare(runner.short_locks, short_verb, args[0], kwargs)
         try:
             young: Any = take and take.begin()
-            return wrap(self, young or runner.call(work, discard=discard, connects=connects))
+            if young:
+                return wrap(self, young)
+            found = runner.call(
+                work, discard=discard, connects=connects, is_read=is_read, limit=limit(kwargs)
+            )
+            return wrap(self, found)
         except BaseException:
             if take is not None:
                 take.abandon()
@@ -100,11 +115,11 @@ def _wrapped(
     return call
 
 
-def _blocking(
+def _read(
     method: Callable[Concatenate[session.Session, Arguments], Awaitable[Result]],
 ) -> Callable[Concatenate["Session", Arguments], Result]:
-    """The blocking form of a method whose result needs no wrapper."""
-    return _wrapped(method, lambda _, result: result)
+    """The blocking form of a read whose result needs no wrapper."""
+    return _wrapped(method, lambda _, result: result, is_read=True)
 
 
 def _discard(result: object, began: int) -> None:
@@ -153,15 +168,15 @@ class Session:
     once_for = _wrapped(session.Session.once_for, _wrap_guard, connects=False)
     hold_all = _wrapped(session.Session.hold_all, _wrap_guards)
     claim_all = _wrapped(session.Session.claim_all, _wrap_guards)
-    watch = _wrapped(session.Session.watch, _wrap_watcher)
-    wait = _blocking(session.Session.wait)
-    get = _blocking(session.Session.get)
-    list = _blocking(session.Session.list)
-    count = _blocking(session.Session.count)
-    history = _blocking(session.Session.history)
-    queue = _blocking(session.Session.queue)
-    check = _blocking(session.Session.check)
-    revoke = _blocking(session.Session.revoke)
+    watch = _wrapped(session.Session.watch, _wrap_watcher, is_read=True)
+    wait = _read(session.Session.wait)
+    get = _read(session.Session.get)
+    list = _read(session.Session.list)
+    count = _read(session.Session.count)
+    history = _read(session.Session.history)
+    queue = _read(session.Session.queue)
+    check = _read(session.Session.check)
+    revoke = _wrapped(session.Session.revoke, lambda _, result: result)
 
     def schedule(
         self,
@@ -225,7 +240,8 @@ class Session:
 
     def __enter__(self) -> Self:
         try:
-            self._runner.call(lambda: asyncio.sleep(0))  # The first call connects.
+            # The first call connects.
+            self._runner.call(lambda: asyncio.sleep(0), is_read=True, limit=DEADLINE_SECONDS)
         except BaseException:
             self._runner.close()
             raise
