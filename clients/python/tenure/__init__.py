@@ -24,6 +24,7 @@ Modules:
     job_guard  decides whether a job was interrupted, with `signals` and `sigterm_watch`
     settings   the arguments of `connect`; `namespace` and `holder` choose those defaults
     lifecycle  a session's start and end; `state` closes it, and `sweep` finds stray grants then
+    linger     keeps the leases of work that outlasts the close
     access     the file in TENURE_ACCESS_FILE
     mistakes   warnings about settings
     cancel     cancels a block; `repeat` repeats a dropped cancellation

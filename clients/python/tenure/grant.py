@@ -56,6 +56,8 @@ class Grant:
         #: For each running call of `guard.run`, the function with which a close cancels it, and
         #: the call's task, if it has one.
         self.runs: dict[Callable[[], None], object] = {}
+        #: The threads of `in_thread` that work under the grant.
+        self.threads: set[object] = set()
         #: Why the work must end, although the grant is still extended.
         self.stop: Lost | None = None
         #: How long before `safe_until` the work must stop, in ns.
@@ -63,7 +65,7 @@ class Grant:
         #: Whether a job or a term runs under the grant: from `begin_work` until `give_up`.
         self._has_work = False
         #: Whether the grant was lost during that work or a run, and its release waits for the end.
-        self._is_release_due = False
+        self.is_release_due = False
         self._keys = keys
         self._has_ended = False
         self._has_warned = False
@@ -113,8 +115,8 @@ class Grant:
             self.end(lost)
             # Unless the cluster reported its end, the grant may still exist.
             is_gone = lost.end or lost.why == "lost"
-            self._is_release_due = (self.awaits_work() or bool(self.runs)) and not is_gone
-            if not self._is_release_due:
+            self.is_release_due = (self.awaits_work() or bool(self.runs)) and not is_gone
+            if not self.is_release_due:
                 self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
             if lost.why != "released" or lost.end is not None:
                 self.warn(self.error(lost))
@@ -129,10 +131,10 @@ class Grant:
             listener()
 
     def abandon(self) -> None:
-        """The session closes under running work. Belief ends, but only `give_up` releases the
-        grant, because a release would admit the next holder while the work continues."""
+        """The session closes under running work. Belief ends, but a release would admit the next
+        holder while the work continues. `linger.py` keeps the grant until then."""
         if self.lost() is None:
-            self._is_release_due = True
+            self.is_release_due = True
             self.end(Lost(self.belief.token, "closed"))
 
     def report(self, lost: Lost) -> None:
@@ -220,8 +222,8 @@ class Grant:
         self.belief.extended(sent_at, self.channel.clock.now(), grant)
 
     def _release_if_due(self) -> None:
-        if self._is_release_due:
-            self._is_release_due = False
+        if self.is_release_due and not self.channel.links.closed:
+            self.is_release_due = False
             self._keys.leave(self.key, self.key.body(self.belief.token))
 
     def _start(self) -> None:
@@ -230,11 +232,19 @@ class Grant:
 
     def _start_keeper(self) -> None:
         self._keeper = asyncio.create_task(self._keep())
+        self._keeper.add_done_callback(self._restart_keeper)
+
+    # At its end, `asyncio.run` cancels all tasks, and then waits for the work's cleanup.
+    def _restart_keeper(self, keeper: asyncio.Task[None]) -> None:
+        is_in_use = self._has_work or self.runs or self.tasks
+        if keeper is self._keeper and keeper.cancelled() and is_in_use:
+            self._start()
 
     def _stop_extends(self) -> None:
         self._cancel_start()
         if self._keeper is not None:
             self._keeper.cancel()
+            self._keeper = None
 
     def _warn_of_doom(self) -> None:
         if doom := self.belief.doom:

@@ -162,13 +162,6 @@ class Leadership:
             with contextlib.suppress(RuntimeError):  # The loop is closed.
                 self._loop.call_soon_threadsafe(lambda: self._cancel())
 
-    def abandon(self) -> None:
-        """Stops, and lets the lease expire. A release would admit the next leader while the work
-        still runs."""
-        self.stop()
-        if self.term is not None:
-            self.term.guard._grant.abandon()
-
     def restarts_after(self, name: str, error: BaseException) -> bool:
         """The work has failed by itself. Returns whether `lead` campaigns again."""
         if self._restart_after is None:

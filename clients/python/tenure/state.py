@@ -5,11 +5,13 @@ A close has three steps. The first two share one deadline. A job's `finish_withi
 1. It cancels the jobs, the terms and the calls of `guard.run`, and extends their leases meanwhile.
 2. It ends the belief of the `async with` blocks of other tasks, which it cannot cancel. Such a
    block releases its lease at its end.
-3. It releases the leases that no work uses. The others are left to expire.
+3. It releases the leases that no work uses. The others linger until their work has ended.
 """
 
 import asyncio
 import contextlib
+import copy
+from collections.abc import Callable, Iterable
 from ssl import SSLContext
 from typing import Any
 
@@ -23,6 +25,7 @@ from .clock import SECOND, Clock
 from .grant import Grant
 from .job_guard import JobGuard
 from .leadership import CLOSE_SECONDS, Leadership, stop_all
+from .linger import Linger
 from .links import Links
 from .outcome import OtherCluster
 from .sweep import sweep
@@ -44,6 +47,7 @@ class State:
     ) -> None:
         self.channel = Channel(Links(endpoints, tls, token, self._ttl_at_stake), clock)
         self.claimer = Claimer(self.channel)
+        self._connection_settings = (endpoints, tls, token)
         #: The calls that are taking leases, each with an event that is set when it has ended.
         self.takes: dict[CancelScope, asyncio.Event] = {}
         #: The running calls of `lead`.
@@ -105,6 +109,19 @@ class State:
                 if self.termination is not None:
                     self.termination.end()
 
+    def abandon(
+        self,
+        grants: Iterable[Grant],
+        is_in_use: Callable[[Grant], bool],
+        work_loop: asyncio.AbstractEventLoop | None = None,
+    ) -> None:
+        """Ends the belief in those of the grants that this state holds, and lets them linger."""
+        held = [one for one in grants if one.channel is self.channel and one.lost() is None]
+        for grant in held:
+            grant.abandon()
+        if self.channel.links.has_connected and not self.channel.links.closed:
+            Linger(held, is_in_use, work_loop).start(self._links_to_same_cluster)
+
     def discard(self) -> None:
         """Ends the leases and connections without a release, because their test has ended."""
 
@@ -142,12 +159,27 @@ class State:
         # Cancel the waiters first. Otherwise they would get the leases that are released next.
         self._stop_takes()
         for lead in tuple(self.leaderships):
-            lead.abandon()
-        used = [grant for job in self.running_jobs(blocks.caller()) for grant in job._grants]
+            lead.stop()
+        used = self._term_grants()
+        used += [grant for job in self.running_jobs(blocks.caller()) for grant in job._grants]
         used += [guard._grant for guard in self.claimer.guards() if _is_used(guard._grant)]
-        for grant in used:
-            grant.abandon()
+        # The work of `tenure.sync` does not end with the session's loop.
+        work_loop = None if blocks.calling_thread.get() else asyncio.get_running_loop()
+        self.abandon(used, self._has_work, work_loop)
         return used
+
+    def _term_grants(self) -> list[Grant]:
+        return [term.guard._grant for lead in self.leaderships.copy() if (term := lead.term)]
+
+    # Unlike `_is_used`, this counts the block of the closing task. Thread-safe.
+    def _has_work(self, grant: Grant) -> bool:
+        is_in_block = any(not task.done() for task in grant.tasks.copy())
+        return bool(grant.runs) or is_in_block or grant in self._term_grants()
+
+    def _links_to_same_cluster(self, at_stake: Callable[[], float | None]) -> Links:
+        links = Links(*self._connection_settings, at_stake)
+        links._belonging = copy.copy(self.channel.links._belonging)
+        return links
 
     # The shortest ttl of the grants that may exist, in seconds.
     def _ttl_at_stake(self) -> float | None:
@@ -157,7 +189,7 @@ class State:
 # Whether work runs under the grant. The block of the closing task does not count.
 def _is_used(grant: Grant) -> bool:
     others = (task for task in grant.tasks if task is not asyncio.current_task())
-    return bool(grant.runs) or any(not task.done() for task in others)
+    return bool(grant.runs or grant.threads) or any(not task.done() for task in others)
 
 
 async def _close(state: State) -> None:

@@ -68,6 +68,7 @@ class _Worker(threading.Thread, Generic[Result]):
         super().__init__(name=name)
         #: The grants around the call, once it is cancelled.
         self.cancelled_grants: list[Grant] = []
+        self._grants = blocks.enclosing_grants()
         self._work = work
         self._variables = contextvars.copy_context()
         self._outcome: concurrent.futures.Future[Result] = concurrent.futures.Future()
@@ -79,18 +80,29 @@ class _Worker(threading.Thread, Generic[Result]):
             self._outcome.set_result(self._variables.run(self._work))
         except BaseException as error:
             self._outcome.set_exception(error)
+        self._leave_grants()
         with contextlib.suppress(RuntimeError):  # The loop is closed.
             self._loop.call_soon_threadsafe(self._has_ended.set)
 
     async def call(self) -> Result:
         """Starts the thread, and waits for its end."""
-        self.start()
+        for grant in self._grants:
+            grant.threads.add(self)
+        try:
+            self.start()
+        except RuntimeError:  # The process is out of threads.
+            self._leave_grants()
+            raise
         try:
             await self._has_ended.wait()
         except asyncio.CancelledError:
             await self._cancel_and_wait()
             raise
         return self._outcome.result()
+
+    def _leave_grants(self) -> None:
+        for grant in self._grants:
+            grant.threads.discard(self)
 
     async def _cancel_and_wait(self) -> None:
         self.cancelled_grants = blocks.enclosing_grants()

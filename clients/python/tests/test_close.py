@@ -83,7 +83,7 @@ class Tasks(SessionTest):
         await self.expect_release_after_the_work(closing)
         await task
 
-    async def test_lease_of_slow_work_is_left_to_expire(self) -> None:
+    async def test_lease_of_slow_work_is_released_after_the_close(self) -> None:
         task = await self.start(uses_run=True)
         with mock.patch("tenure.state.CLOSE_SECONDS", 0.01):
             await self.session.close()
@@ -92,6 +92,7 @@ class Tasks(SessionTest):
         self.finish.set()
         with self.assertRaises(tenure.LeaseLost):
             await task
+        await self.other.wait(self.name, timeout=60)
 
     async def test_close_inside_a_run_waits_for_other_runs(self) -> None:
         task = await self.start(uses_run=True)
@@ -117,11 +118,18 @@ class Tasks(SessionTest):
 
     async def test_work_may_close_its_session(self) -> None:
         guards = await self.session.hold_all([self.name, f"{self.name}/2"], ttl=300)
+
+        async def work() -> None:
+            try:
+                await self.session.close()
+            finally:
+                for guard in guards.values():
+                    await self.other.check(guard.name, guard.token)
+
         with self.assertRaises(tenure.LeaseLost):
             async with asyncio.timeout(30):
-                await guards.run(self.session.close)
-        for guard in guards.values():
-            await self.other.check(guard.name, guard.token)
+                await guards.run(work)
+        await self.other.hold_all(guards, timeout=60)
 
 
 class Threads(ServerTest):

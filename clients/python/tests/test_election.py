@@ -133,9 +133,10 @@ class Elections(SessionTest):
         with mock.patch("tenure.leadership.CLOSE_SECONDS", 0.05):
             await self.session.close()
         self.assertFalse(guard.is_held())
+        await self.other.check(self.name, guard.token)
         work.finish.set()
         self.assertIsNone(await lead)
-        await self.other.check(self.name, guard.token)
+        await self.other.wait(self.name, timeout=60)
 
     async def test_outcome_of_the_work_is_that_of_lead(self) -> None:
         async def fail(_: tenure.Guard) -> None:

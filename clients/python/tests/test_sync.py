@@ -163,11 +163,12 @@ class Sync(ServerTest):
         self.session.hold(f"{self.name}/idle", holder="h", ttl=300)
         inside.wait(30)
         self.session.close()
-        finish.set()
-        self.assertIsInstance(worker.exception(), tenure.LeaseLost)
         self.assertRaises(tenure.Unavailable, self.session.get, self.name)
         with tenure.sync.connect(self.server.address) as other:
             held = [lease.name for lease in other.list(prefix=self.name) if lease.held]
+            finish.set()
+            self.assertIsInstance(worker.exception(), tenure.LeaseLost)
+            other.wait(self.name, timeout=60)
         self.assertEqual(held, [self.name])
         self.assertNotIn("tenure", [thread.name for thread in threading.enumerate()])
 

@@ -155,10 +155,11 @@ class SyncElections(ServerTest):
         clock = self.session._inner.clock
         with mock.patch.object(clock, "now", return_value=clock.now() + 300 * 10**9):
             self.assertFalse(self.election.health().healthy)
+            self.assertIsNotNone(self.other.get(self.name).held)
             finish.set()
             lead.result(30)
             self.assertTrue(self.election.health().healthy)
-        self.assertIsNotNone(self.other.get(self.name).held)
+        self.other.wait(self.name, timeout=60)
 
     def test_sigterm_ends_the_work_and_then_the_term(self) -> None:
         for handler, code in (("none", 143), ("stop", 0), ("close", 0)):

@@ -234,9 +234,9 @@ class Runner:
             return False
 
         def stop() -> None:
-            for grant in {grant for block in own for grant in block.grants}:
-                if not grant.runs:
-                    grant.abandon()
+            grants = {grant for block in own for grant in block.grants}
+            self._abandon([grant for grant in grants if not grant.runs])
+            for grant in grants:
                 for cancel in tuple(grant.runs):
                     cancel()
 
@@ -254,12 +254,18 @@ class Runner:
             if exchange.thread is closer:
                 self.short_locks.abandon(exchange)
         working = self.busy_threads() - {closer}
-        for block, thread in self.blocks.copy().items():
-            if thread in working:
-                for grant in block.grants:
-                    grant.abandon()
+        used = [block for block, thread in self.blocks.copy().items() if thread in working]
+        self._abandon([grant for block in used for grant in block.grants])
         self._closer = closer
         stop.set()
+
+    def _abandon(self, grants: list[Grant]) -> None:
+        for state in self.session._own_states():
+            state.abandon(grants, self._is_in_block)
+
+    def _is_in_block(self, grant: Grant) -> bool:
+        users = {thread for block, thread in self.blocks.copy().items() if grant in block.grants}
+        return not users.isdisjoint(threading.enumerate())
 
     def _start(self) -> native.Thread:
         # Check before locking: in a child, a thread of the parent may own the lock.

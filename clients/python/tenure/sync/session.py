@@ -234,7 +234,8 @@ class Session:
 
     def close(self) -> None:
         """Stops jobs and `lead`, releases the leases, and ends the background thread. If a thread
-        stays in a guard's block for 3 s more, that lease is not released, and ends at its ttl."""
+        stays in a guard's block for 3 s more, it sees the lease as lost, but a daemon thread keeps
+        that lease until the block has ended."""
         reject_event_loop()
         self._runner.close()
 
