@@ -134,7 +134,7 @@ impl Connections {
         if let Some(link) = self.link(id) {
             link.heard_at = now;
             link.pinged_at = None;
-            link.probe = link.probe.and_then(Probe::after_data);
+            link.probe = link.probe.map(Probe::after_data);
         }
     }
 

@@ -286,6 +286,8 @@ impl Machine {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let present = matches!(op.stage, Stage::InFlight { frame: flying, .. } if flying == frame);
         let (code, retry_after_ms) = (problem.code, problem.retry_after_ms);
+        // A healthy member gives this response if an acquire times out between two holders.
+        let was_free = op.is_acquire() && code == Code::NoLeader && problem.revision.is_some();
         op.last = Some(Box::new(problem));
         if !present {
             // A newer attempt is already in flight.
@@ -293,7 +295,7 @@ impl Machine {
             return;
         }
         op.tries = op.tries.saturating_add(1);
-        op.avoid = (several && !matches!(code, Code::Overloaded | Code::Queued)).then_some(link);
+        op.avoid = (several && !was_free && !matches!(code, Code::Overloaded | Code::Queued)).then_some(link);
         let (tries, at_stake) = (op.tries, op.ttl_at_stake());
         let rejoins = op.is_acquire() && code != Code::Overloaded;
         if code == Code::Late {

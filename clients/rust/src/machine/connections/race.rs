@@ -2,6 +2,9 @@
 //!
 //! A lost region silences several endpoints at once. Their timeouts in turn would outlast a lease,
 //! so each candidate gets only a head start. The first one that is welcomed wins.
+//!
+//! One address can lead to several members, as a Kubernetes Service does. So if a grant is at stake
+//! or the current member is silent, the race goes on after each endpoint has had its turn.
 
 use std::time::Duration;
 
@@ -14,6 +17,8 @@ use crate::{Instant, backoff};
 const HEAD_START: Duration = Duration::from_millis(500);
 /// A call that may wait long for its lease should still reach a member within this time.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+/// An endpoint is dialled again only while there are fewer candidates than this.
+const CANDIDATES_MAX: usize = 4;
 
 impl Machine {
     /// Opens the first candidate of a race.
@@ -29,6 +34,11 @@ impl Machine {
     pub(in crate::machine) fn head_start_due(&mut self, now: Instant) {
         if self.needs_candidate() {
             return self.open_candidate(now);
+        }
+        if self.needs_redial() {
+            let endpoint = self.connections.cursor;
+            let link = self.connections.open_at(now, endpoint);
+            self.out.push(Effect::Open { link, endpoint });
         }
         // A call may begin to wait later.
         self.begin_head_start(now);
@@ -67,8 +77,17 @@ impl Machine {
 
     fn needs_candidate(&self) -> bool {
         self.connections.untried > 0
-            && (self.is_member_silent() || self.ops.values().any(|op| op.stage == Stage::Unsent))
+            && (self.is_member_silent() || self.has_unsent_call())
             && (self.connections.avoids_silence || self.has_link_or_grant())
+    }
+
+    fn needs_redial(&self) -> bool {
+        (1..CANDIDATES_MAX).contains(&self.connections.candidates.len())
+            && (self.is_member_silent() || (self.has_unsent_call() && self.ttl_at_stake().is_some()))
+    }
+
+    fn has_unsent_call(&self) -> bool {
+        self.ops.values().any(|op| op.stage == Stage::Unsent)
     }
 
     fn has_link_or_grant(&self) -> bool {
@@ -93,7 +112,8 @@ impl Machine {
     }
 
     fn begin_head_start(&mut self, now: Instant) {
-        let is_open = self.connections.untried > 0 && !self.connections.candidates.is_empty();
+        let may_dial = self.connections.untried > 0 || self.has_link_or_grant();
+        let is_open = may_dial && !self.connections.candidates.is_empty();
         self.timers.set(Timer::HeadStart, is_open.then(|| now.after(self.head_start())));
     }
 }

@@ -5,7 +5,9 @@
 //!
 //! ```text
 //!   call ──no data for 0.5 s──▶ ping ──no data for 2 s──▶ connect elsewhere ──welcomed──▶ calls move
-//!                                └──any data──▶ the probe ends
+//!                              ▲   │ any data
+//!                              │   ▼
+//!     no data for the ttl ─────┴─ answered ──no call waits──▶ the probe ends
 //! ```
 //!
 //! A probe belongs to its connection, so all calls share it, and it outlives them. The connection
@@ -16,7 +18,10 @@
 
 use std::time::Duration;
 
+use api::calls::Call;
+
 use super::Connection;
+use super::liveness::IDLE_TIMEOUT;
 use crate::Instant;
 use crate::machine::op::{Op, Stage};
 use crate::machine::steps::Effect;
@@ -25,6 +30,8 @@ use crate::machine::{Machine, Timer};
 const TICK: Duration = Duration::from_millis(500);
 /// After this many ticks without a pong, the member counts as silent.
 const SILENT_TICKS: u32 = 4;
+/// The shortest time between the probes of a waiter, whatever its ttl is.
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Probe {
@@ -37,12 +44,14 @@ pub(super) enum Probe {
     Pinged {
         ticks: u32,
     },
+    /// The member was alive after the latest call. It may still die while a call waits.
+    Answered,
 }
 
 impl Probe {
-    pub(super) fn after_data(self) -> Option<Probe> {
-        let Probe::Waiting { first_frame, .. } = self else { return None };
-        Some(Probe::Waiting { first_frame, is_heard: true })
+    pub(super) fn after_data(self) -> Probe {
+        let Probe::Waiting { first_frame, .. } = self else { return Probe::Answered };
+        Probe::Waiting { first_frame, is_heard: true }
     }
 }
 
@@ -69,7 +78,7 @@ impl Machine {
         let is_enabled = self.connections.avoids_silence;
         let Some(link) = self.connections.current.as_mut().filter(|_| is_enabled) else { return };
         match &mut link.probe {
-            None => {
+            None | Some(Probe::Answered) => {
                 link.probe = Some(Probe::Waiting { first_frame: self.frame_last, is_heard: false });
                 self.timers.set(Timer::Probe, Some(now.after(TICK)));
             }
@@ -87,9 +96,9 @@ impl Machine {
             Probe::Waiting { first_frame, is_heard: true }
                 if !self.ops.values().any(|op| is_unanswered(op, first_frame)) =>
             {
-                link.probe = None;
-                return;
+                return self.repeat_probe(now);
             }
+            Probe::Answered => return self.repeat_probe(now),
             Probe::Waiting { .. } if now < link.heard_at.after(TICK) => next = link.heard_at.after(TICK),
             Probe::Waiting { .. } => {
                 link.probe = Some(Probe::Pinged { ticks: 0 });
@@ -107,6 +116,22 @@ impl Machine {
         self.timers.set(Timer::Probe, Some(next));
     }
 
+    /// Pings again once the member has been silent for the shortest interval of the waiting calls.
+    fn repeat_probe(&mut self, now: Instant) {
+        let Some(link) = &mut self.connections.current else { return };
+        let Some(interval) = self.ops.values().filter_map(|op| probe_interval(op)).min() else {
+            link.probe = None;
+            return;
+        };
+        let due = link.heard_at.after(interval);
+        if now < due {
+            link.probe = Some(Probe::Answered);
+            return self.timers.set(Timer::Probe, Some(due));
+        }
+        link.probe = Some(Probe::Waiting { first_frame: 0, is_heard: false });
+        self.probe_due(now);
+    }
+
     pub(super) fn is_member_silent(&self) -> bool {
         self.connections.current.as_ref().is_some_and(|link| link.has_missed(SILENT_TICKS))
     }
@@ -121,4 +146,16 @@ impl Machine {
 
 fn is_unanswered(op: &Op, first_frame: u64) -> bool {
     !op.watching && matches!(op.stage, Stage::InFlight { frame, .. } if frame >= first_frame)
+}
+
+/// How long the member may be silent while this call waits. `None` if the call does not wait.
+fn probe_interval(op: &Op) -> Option<Duration> {
+    let ttl = match (op.stage, op.call()?) {
+        (Stage::InFlight { .. }, Call::Acquire(acquire)) => {
+            Duration::from_millis(acquire.ttl_ms.unwrap_or(api::rules::TTL_DEFAULT.as_millis()))
+        }
+        (Stage::InFlight { .. }, Call::Wait(_)) => IDLE_TIMEOUT,
+        _ => return None,
+    };
+    Some(ttl.clamp(INTERVAL_MIN, IDLE_TIMEOUT))
 }

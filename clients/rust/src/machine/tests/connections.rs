@@ -1,6 +1,6 @@
 //! Endpoint selection, failover and connection errors.
 
-use api::calls::{Call, ServerFrame};
+use api::calls::{Call, Reply, ServerFrame};
 use api::wire::{self, Code, Going, Push};
 
 use super::rig::*;
@@ -148,6 +148,40 @@ fn call_returns_to_a_silent_link_only_after_all_other_endpoints() {
         assert!(rig.sent().is_empty());
         rig.lose(link);
     }
+    assert_eq!(rig.sent_one().0, 1);
+}
+
+#[test]
+fn extend_dials_its_only_endpoint_four_times_at_once() {
+    let mut rig = Rig::connected(1);
+    rig.won(5);
+    rig.lose(1);
+    rig.at(250).lose(2);
+    rig.ask(extend(5), 10_000);
+    rig.opens();
+    assert_eq!(rig.at(5_000).opens().len(), 4);
+    rig.lose(3);
+    assert_eq!(rig.at(5_500).opens(), [(LinkId(7), 0)]);
+    rig.input(Input::Opened { link: LinkId(7) });
+    assert_eq!(rig.sent_one().0, 7);
+    assert!([4, 5, 6].iter().all(|link| rig.saw(&Effect::Close { link: LinkId(*link) })));
+}
+
+#[test]
+fn session_without_a_grant_dials_an_endpoint_once_at_a_time() {
+    let mut rig = Rig::new(1);
+    rig.machine.avoid_silent_members();
+    rig.ask(claim(12_000), 10_000);
+    assert_eq!(rig.at(9_000).opens().len(), 1);
+}
+
+#[test]
+fn acquire_that_times_out_on_a_free_lease_stays_at_its_member() {
+    let mut rig = Rig::connected(2);
+    rig.ask(acquire(None), 62_000);
+    let undecided = wire::Problem { revision: Some(9), ..wire::Problem::new(Code::NoLeader, "it is free") };
+    rig.respond(Reply::Error(undecided));
+    assert_eq!(rig.at(1_000).opens(), []);
     assert_eq!(rig.sent_one().0, 1);
 }
 

@@ -113,3 +113,36 @@ fn new_endpoint_is_tried_at_once_and_must_belong_to_the_cluster() {
         assert_eq!(rig.machine.link().is_some(), is_used);
     }
 }
+
+#[test]
+fn probe_repeats_after_each_ttl_of_silence() {
+    let mut rig = connected();
+    rig.ask(acquire(None), 62_000);
+    rig.at(600).input(Input::Heard { link: FIRST });
+    assert_eq!(pings(rig.at(12_599)), 1);
+    assert_eq!(pings(rig.at(12_600)), 2);
+    rig.at(12_700).input(Input::Heard { link: FIRST });
+    assert_eq!(pings(rig.at(24_700)), 3);
+    assert_eq!(rig.at(26_699).opens(), []);
+    assert_eq!(rig.at(26_700).opens(), [(LinkId(2), 1)]);
+}
+
+#[test]
+fn answer_to_a_later_call_does_not_end_the_probes_of_a_waiter() {
+    let mut rig = connected();
+    rig.ask(acquire(None), 62_000);
+    rig.sent();
+    rig.at(600).input(Input::Heard { link: FIRST });
+    rig.at(2_000).ask(wait(), 60_000);
+    rig.respond(no(Code::BadRequest));
+    assert_eq!(pings(rig.at(13_999)), 1);
+    assert_eq!(pings(rig.at(14_000)), 2);
+}
+
+#[test]
+fn waiter_dials_its_only_endpoint_again_while_its_member_is_silent() {
+    let mut rig = Rig::connected(1);
+    rig.machine.avoid_silent_members();
+    rig.ask(acquire(None), 62_000);
+    assert_eq!(rig.at(3_000).opens(), [(LinkId(2), 0), (LinkId(3), 0)]);
+}
