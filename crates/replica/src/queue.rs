@@ -25,7 +25,7 @@
 //!   acquire and its leader for a while (`places`).
 //! * A free key with a live waiter is `ready`, has a `GrantNext` in flight, or is delayed for an
 //!   awaited waiter.
-//! * A pool's waiter has at most one `GrantNext` in flight.
+//! * A pool's waiter has at most one `GrantNext`, transfer or revoke in flight.
 //! * No acquire waits for a key that was released with a cooldown. A pool skips such a slot.
 //!
 //! Only the leader serves queues. A follower sends its acquires to the leader (`waiter_sync`), and
@@ -39,11 +39,12 @@ mod lease_queue;
 mod places;
 mod pools;
 mod queues;
+mod successors;
 mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Claim, CredentialId, GrantInfo, Holder, Instance, Key, Refusal, Ttl};
+use lease::{Claim, CredentialId, GrantInfo, Key, Refusal, Token, Ttl};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
@@ -56,6 +57,7 @@ pub(crate) use lease_queue::{Ticket, confirm};
 use places::HandoverWindow;
 pub(crate) use places::Place;
 use queues::{QueueId, Queues};
+pub(crate) use successors::names_successor;
 
 /// How long a disconnected waiter keeps its position: long enough to reconnect.
 pub const TICKET_RETENTION: Ttl = Ttl::from_millis(5_000);
@@ -86,6 +88,8 @@ pub(crate) struct Queue {
     queues: Queues,
     /// The acquires of pools that have not had to wait yet. Some may have been answered since.
     arrivals: Vec<u64>,
+    /// The grants and slots of the transfers and revokes in flight that count as offers.
+    successions: Vec<(Token, Key)>,
     /// When each absent waiter expires, in order of time.
     absent: BTreeSet<(Mono, QueueId, Ticket)>,
     /// `Some` only at the start of a term that this member leads.
@@ -150,6 +154,7 @@ impl Default for Queue {
             placed: 0,
             queues: Queues::default(),
             arrivals: Vec::new(),
+            successions: Vec::new(),
             absent: BTreeSet::new(),
             handover_window: None,
             last_ticket: 0,
@@ -384,6 +389,7 @@ impl Queue {
             return (other != Some(id)).then(|| self.take(id).map(|reply| (reply, late))).flatten();
         }
         let has_offer = queue.offers.iter().any(|(_, waiter)| *waiter == identity);
+        let heir_of = queue.waiters.get(&ticket).and_then(|waiter| waiter.heir_of);
         let arrival = queue.waiters.get(&ticket).and_then(|waiter| waiter.arrival);
         let arrival = arrival.or(Some(Arrival { at: at.now, is_exact: is_new }));
         queue.waiters.insert(
@@ -395,6 +401,7 @@ impl Queue {
                 presence: Presence::Connected(id),
                 pool: *pool,
                 has_offer,
+                heir_of,
                 arrival,
             },
         );
@@ -413,13 +420,6 @@ impl Queue {
         first.is_some_and(|(_, waiter)| {
             waiter.identity.0 != claim.holder || waiter.identity.1 != claim.instance
         })
-    }
-
-    /// The instance and requested ttl of the first live waiter of `holder` for `key`.
-    pub(crate) fn waiter(&self, key: &Key, holder: &Holder) -> Option<(Instance, Ttl)> {
-        let (_, waiter) =
-            self.queues.first(key, |waiter| waiter.is_live() && waiter.identity.0 == *holder)?;
-        Some((waiter.identity.1, waiter.ttl))
     }
 
     /// The waiter of acquire `id`, if it is queued here.

@@ -1,8 +1,10 @@
 //! Cooldowns, pools, claims of several leases and the cluster version, over HTTP and sessions.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 use support::guarded::Guarded;
-use support::{Node, ask, call, http, token, until};
+use support::{Node, Session, ask, call, http, token, until};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -89,6 +91,98 @@ fn full_pool_times_out_or_serves_its_waiter() {
     until_queued(&node, "gpu/1");
     post(&node, "release", json!({"name": "gpu/1", "token": second}));
     assert_eq!(session.next()["reply"]["granted"]["slot"], 1);
+}
+
+/// Fills the pool `gpu`, and queues `count` waiters of the holder `w`. Returns the slots' tokens.
+fn contended_pool(node: &Node, waiters: &mut Session, count: u64) -> Vec<String> {
+    // A pool's first grant shows that the leader's grace is over.
+    token(&post(node, "acquire", json!({"name": "other", "slots": 1, "holder": "a"})));
+    let claim = |slot| json!({"name": format!("gpu/{slot}"), "holder": "a", "ttl_ms": HOUR_MS, "instance": "9", "seq": "1"});
+    let tokens = (0..8).map(|slot| token(&post(node, "claim", claim(slot)))).collect();
+    for id in 1..=count {
+        let acquire =
+            json!({"name": "gpu", "slots": 8, "holder": "w", "instance": id.to_string(), "seq": "1"});
+        call(waiters, id, "acquire", acquire);
+    }
+    until("all wait", || node.get("/v1/queue?name=gpu/0").json()["total"] == count);
+    tokens
+}
+
+/// Sends a call for each slot in one packet, and returns how many have succeeded.
+fn call_for_each_slot(
+    node: &Node,
+    tokens: &[String],
+    call: impl Fn(usize) -> (&'static str, Value),
+) -> usize {
+    let mut session = node.session();
+    for (slot, token) in tokens.iter().enumerate() {
+        let (verb, mut body) = call(slot);
+        body["name"] = json!(format!("gpu/{slot}"));
+        body["token"] = json!(token);
+        let frame = json!({"id": slot, "call": {verb: body}});
+        session.0.write(frame.to_string().into()).unwrap();
+    }
+    session.0.flush().unwrap();
+    tokens.iter().filter(|_| session.next()["reply"]["error"].is_null()).count()
+}
+
+/// The number of slots that the first `count` waiters get.
+fn granted_slots(waiters: &mut Session, count: usize) -> usize {
+    let slots: BTreeSet<_> =
+        (0..count).map(|_| waiters.next()["reply"]["granted"]["slot"].as_u64()).collect();
+    slots.into_iter().flatten().count()
+}
+
+fn waiter_count(node: &Node) -> Value {
+    node.get("/v1/queue?name=gpu/0").json()["total"].take()
+}
+
+fn transfer() -> (&'static str, Value) {
+    ("transfer", json!({"to": "w", "instance": "9"}))
+}
+
+#[test]
+fn concurrent_handovers_to_one_holder_choose_different_waiters() {
+    let calls: [fn(usize) -> (&'static str, Value); 3] = [
+        |_| transfer(),
+        |_| ("revoke", json!({"heir": "w", "now": true})),
+        |slot| if slot % 2 == 0 { transfer() } else { ("release", json!({})) },
+    ];
+    for call in calls {
+        let node = Node::start();
+        let mut waiters = node.session();
+        let tokens = contended_pool(&node, &mut waiters, 8);
+        assert_eq!(call_for_each_slot(&node, &tokens, call), 8);
+        assert_eq!(waiter_count(&node), 0, "{:?}", call(1));
+        assert_eq!(granted_slots(&mut waiters, 8), 8);
+    }
+}
+
+#[test]
+fn transfers_beyond_the_waiters_of_a_holder_are_refused() {
+    let node = Node::start();
+    let mut waiters = node.session();
+    let tokens = contended_pool(&node, &mut waiters, 3);
+    assert_eq!(call_for_each_slot(&node, &tokens, |_| transfer()), 3);
+    assert_eq!(granted_slots(&mut waiters, 3), 3);
+}
+
+#[test]
+fn pending_revokes_to_one_holder_choose_different_waiters() {
+    let node = Node::start();
+    let mut waiters = node.session();
+    let tokens = contended_pool(&node, &mut waiters, 8);
+    for verb in ["revoke", "release"] {
+        for (slot, token) in tokens.iter().enumerate() {
+            let mut body = json!({"name": format!("gpu/{slot}"), "token": token});
+            if verb == "revoke" {
+                body["heir"] = json!("w");
+            }
+            assert!(post(&node, verb, body)["error"].is_null());
+        }
+    }
+    assert_eq!(waiter_count(&node), 0);
+    assert_eq!(granted_slots(&mut waiters, 8), 8);
 }
 
 #[test]

@@ -159,7 +159,8 @@ pub(crate) enum GrantPlacement {
     After(GrantNext),
     /// The command claims these leases. The grants precede it, in case a lease is free by then.
     Before(Vec<GrantNext>),
-    /// The command claims a lease that has a `GrantNext` in flight. It must wait for that outcome.
+    /// The command must be checked again: it claims a lease that has a `GrantNext` in flight, or its
+    /// successor has no waiter left.
     Defer,
 }
 
@@ -231,7 +232,7 @@ impl Batcher {
     /// command was enqueued.
     ///
     /// `grants` are placed after the extends. For each further command, `placement` says whether a
-    /// `GrantNext` goes beside it.
+    /// `GrantNext` goes beside it. It may also complete the command.
     pub(crate) fn seal(
         &mut self,
         term: u64,
@@ -239,7 +240,7 @@ impl Batcher {
         sweep: u32,
         mono: Mono,
         grants: Vec<Command>,
-        mut placement: impl FnMut(&Command) -> GrantPlacement,
+        mut placement: impl FnMut(&mut PendingCommand) -> GrantPlacement,
     ) -> SealedBatch {
         let mut later = Vec::new();
         let mut builder = BatchBuilder::new(self.len() + grants.len());
@@ -254,13 +255,13 @@ impl Batcher {
         grants.into_iter().map(pending_grant).for_each(|grant| builder.push(grant));
         // Keep one slot free, because a command and its `GrantNext` must share an entry.
         while builder.has_room(BATCH_COMMANDS_MAX - 1) && self.len() > held_back {
-            let Some(next) = self.pop() else { break };
+            let Some(mut next) = self.pop() else { break };
             // A claim of several names may need a `GrantNext` for each.
             if !builder.has_room(BATCH_COMMANDS_MAX - next.request.command.claims().len()) {
                 self.put_back(vec![next]);
                 break;
             }
-            match placement(&next.request.command) {
+            match placement(&mut next) {
                 GrantPlacement::None => builder.push(next),
                 GrantPlacement::After(grant) => {
                     builder.push(next);

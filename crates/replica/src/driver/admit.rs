@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use lease::batches::Command;
-use lease::{Claim, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl};
+use lease::{Claim, GrantOwner, Holder, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl};
 
 use super::Driver;
 use super::barriers::{BarrierWaiter, IndexFuture};
@@ -16,7 +16,7 @@ use crate::batching::batch::{Origin, PendingCommand};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::PendingWatch;
-use crate::queue::{confirm, is_transient};
+use crate::queue::{confirm, is_transient, names_successor};
 use crate::request::{GrantIdentity, TransferPolicy};
 use crate::response::{Answer, TokenMismatch, Unavailable, send_all};
 use crate::shared::State;
@@ -236,7 +236,10 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
     {
         *ttl = state.table.grant(*token).map_or(TTL_DEFAULT, |(_, grant)| grant.ttl);
     }
-    let found = resolve_successor(state, command);
+    // The successor is chosen when the batch is sealed, so only a copy gets it here.
+    let mut copy = names_successor(command).then(|| command.clone());
+    let command = copy.as_mut().unwrap_or(command);
+    let found = state.queue.resolve_successor(&state.table, command).is_some();
     match (state.table.predict_refusal(lease_now, command), &pending.origin) {
         (Some(refusal), Origin::Acquire(id)) if is_transient(&refusal) => return Check::Joins(*id),
         (Some(refusal), _) => return Check::Refused(refusal),
@@ -340,22 +343,4 @@ fn holder_mismatch(state: &State, named: &GrantIdentity, token: Token) -> Option
     let only = named.holder.as_ref()?;
     let (_, grant) = state.table.grant(token)?;
     (grant.holder != *only).then_some(TokenMismatch::OtherInstance)
-}
-
-/// Fills in a command's successor from the queue. Returns false if that holder is not waiting; the
-/// grant is then reserved for its first claim.
-fn resolve_successor(state: &State, command: &mut Command) -> bool {
-    let (token, heir) = match command {
-        Command::Transfer { token, to } => (*token, to),
-        Command::Revoke { token, heir: Some(heir), .. } => (*token, heir),
-        _ => return false,
-    };
-    let Some((key, grant)) = state.table.grant(token) else { return false };
-    let waiter = state.queue.waiter(&key, &heir.holder);
-    let (instance, ttl) = waiter.unwrap_or((Instance(0), grant.ttl));
-    if heir.ttl == Ttl::ZERO {
-        heir.ttl = ttl;
-    }
-    (heir.instance, heir.confirm) = (instance, confirm(heir.ttl));
-    waiter.is_some()
 }

@@ -16,10 +16,12 @@ use lease::{BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Key, RevokeWhen, SWEEP_MAX, Ta
 
 use super::Driver;
 use super::admit::first_claim_ttl;
-use crate::batching::batch::{GrantPlacement, Origin, SealedBatch};
+use crate::batching::batch::{GrantPlacement, Origin, PendingCommand, SealedBatch};
 use crate::batching::command_size::size_of_command;
 use crate::clock::{Mono, TICK};
 use crate::engine::Engine;
+use crate::queue::{Queue, names_successor};
+use crate::request::TransferPolicy;
 use crate::response::{Answer, send_all};
 use crate::shared::State;
 
@@ -88,12 +90,13 @@ impl<E: Engine> Driver<E> {
         let mut state = self.shared.state();
         let at = state.reading();
         let State { table, queue, .. } = &mut *state;
+        let mut due = queue.settle_successions(|token| self.proposed.may_end(token), table, at);
         let mut grants = WaiterGrants::default();
         while over && grants.has_room() {
             let Some(grant) = queue.next_ready_grant(table) else { break };
             grants.push(queue.command_for(grant, table));
         }
-        let due = queue.settle_arrivals(at);
+        due.extend(queue.settle_arrivals(at));
         drop(state);
         send_all(due);
         grants
@@ -127,11 +130,12 @@ impl<E: Engine> Driver<E> {
                 }
             }
         }
-        let placement = |command: &Command| match command {
+        let placement = |pending: &mut PendingCommand| match &pending.request.command {
+            command if names_successor(command) => choose_successor(queue, table, pending),
             _ if !serves_queue => GrantPlacement::None,
             // The claim was checked against an older table. Its holder may have had the grant then,
             // and lost it since.
-            Command::Claim(_) | Command::ClaimAll(_) => {
+            command @ (Command::Claim(_) | Command::ClaimAll(_)) => {
                 queue.grants_before(command.claims()).map_or(GrantPlacement::Defer, GrantPlacement::Before)
             }
             command => {
@@ -198,6 +202,21 @@ impl<E: Engine> Driver<E> {
             .filter(|deadline| self.proposed.is_idle() || leader.last_stamp <= *deadline);
         Some(next.map_or(at_least, |deadline| leader.clock.when_over(deadline).min(at_least)))
     }
+}
+
+/// Fills in the successor of a transfer or a revoke. A transfer that needs a waiter is deferred if
+/// the holder has none left.
+fn choose_successor(queue: &mut Queue, table: &Table, pending: &mut PendingCommand) -> GrantPlacement {
+    let mut command = pending.request.command.clone();
+    let needs_waiter =
+        matches!(command, Command::Transfer { .. }) && pending.transfer_policy == TransferPolicy::Wait;
+    match queue.resolve_successor(table, &mut command) {
+        Some(choice) => queue.reserve_successor(choice),
+        None if needs_waiter => return GrantPlacement::Defer,
+        None => {}
+    }
+    pending.request.command = command;
+    GrantPlacement::None
 }
 
 /// The grant that a command may end.

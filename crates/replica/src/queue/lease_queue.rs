@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Time, Ttl};
+use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Time, Token, Ttl};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
@@ -20,8 +20,8 @@ pub(super) type WaiterId = (Holder, Instance);
 pub(super) struct LeaseQueue {
     pub(super) waiters: BTreeMap<Ticket, Waiter>,
     pub(super) tickets: BTreeMap<WaiterId, Ticket>,
-    /// The waiters that have a `GrantNext` in flight, by slot. A lease has only slot 0. An entry
-    /// stays if its waiter leaves.
+    /// The waiters that have a `GrantNext` in flight, by slot; in a pool, also a transfer or a revoke.
+    /// A lease has only slot 0. An entry stays if its waiter leaves.
     pub(super) offers: Vec<(u32, WaiterId)>,
     /// The leases that were not granted because an awaited waiter of this queue is first. Empty
     /// unless the queue has such a waiter.
@@ -37,6 +37,8 @@ pub(super) struct Waiter {
     pub(super) pool: Option<PoolRequest>,
     /// Whether the queue's `offers` name this waiter.
     pub(super) has_offer: bool,
+    /// The grant whose transfer or revoke has last chosen this waiter of a pool.
+    pub(super) heir_of: Option<Token>,
     /// For display only. `None` until a waiter from a handover has returned.
     pub(super) arrival: Option<Arrival>,
 }

@@ -205,6 +205,7 @@ impl Queue {
             presence: Presence::Absent(Retention { until: now.after(remaining), absence }),
             pool,
             has_offer: false,
+            heir_of: None,
             arrival: None,
         });
         if let Some(arrival) = &mut waiter.arrival {
@@ -223,6 +224,7 @@ impl Queue {
     /// Drops all queues. Only a member that does not lead may do so.
     pub(crate) fn forget_places(&mut self) {
         self.queues = Queues::default();
+        self.successions.clear();
         self.absent.clear();
         self.handover_window = None;
     }

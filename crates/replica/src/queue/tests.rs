@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use lease::batches::{Batch, Command, Request};
 use lease::{GrantNext, Name, Namespace, Outcome, SWEEP_MAX, Seq, Successor, Table, Time, Token};
+use lease::{Holder, Instance};
 
 use super::*;
 use crate::response::send_all;
@@ -250,11 +251,14 @@ fn only_live_waiters_block_a_claim() {
 fn transfer_answers_the_waiter() {
     let (mut rig, token) = Rig::held();
     rig.join(1, claim("h1", 7, 1));
-    let (instance, ttl) = rig.queue.waiter(&key("a"), &Holder::parse("h1").unwrap()).unwrap();
-    assert_eq!((instance, ttl), (Instance(7), Ttl::from_millis(10_000)));
     let holder = Holder::parse("h1").unwrap();
-    let to = Successor { holder, instance, ttl, confirm: confirm(ttl) };
-    rig.apply(vec![Command::Transfer { token, to }]);
+    let to = Successor { holder, instance: Instance(0), ttl: Ttl::ZERO, confirm: Ttl::ZERO };
+    let mut transfer = Command::Transfer { token, to: to.clone() };
+    assert!(rig.queue.resolve_successor(&rig.table, &mut transfer).is_some());
+    let ttl = Ttl::from_millis(10_000);
+    let to = Successor { instance: Instance(7), ttl, confirm: confirm(ttl), ..to };
+    assert_eq!(transfer, Command::Transfer { token, to });
+    rig.apply(vec![transfer]);
     assert_eq!(rig.told(), [(1, true)]);
     assert!(!rig.queue.has_queues());
 }

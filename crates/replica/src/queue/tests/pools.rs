@@ -61,11 +61,10 @@ fn done_slot_is_skipped() {
 #[test]
 fn waiter_counts_only_for_slots_within_its_size() {
     let mut rig = full();
-    let waiter = claim("h2", 7, 1);
-    rig.join_pool(1, waiter.clone(), TWO);
+    rig.join_pool(1, claim("h2", 7, 1), TWO);
     for (name, waits) in [("a/0", true), ("a/1", true), ("a/2", false), ("a/01", false), ("a", false)] {
         assert_eq!(rig.queue.would_overtake(&Claim { key: key(name), ..claim("h3", 1, 1) }), waits, "{name}");
-        assert_eq!(rig.queue.waiter(&key(name), &waiter.holder).is_some(), waits, "{name}");
+        assert_eq!(rig.queue.queues.first(&key(name), |_| true).is_some(), waits, "{name}");
         assert_eq!(rig.queue.waiter_count(&key(name)), usize::from(waits), "{name}");
     }
 }
