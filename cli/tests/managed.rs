@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use nix::sys::signal::Signal;
 use support::folder::{exits, until};
 use support::{Process, Server, done, serve};
 
@@ -167,6 +168,23 @@ fn existing_cluster_gets_a_name() {
     let endpoints = input::access::AccessFile::parse(cluster.read("late.json").as_bytes()).unwrap().endpoints;
     assert_eq!(endpoints.len(), 3);
     assert_eq!(endpoints[0], named[0]);
+}
+
+#[test]
+fn invitation_names_the_host_of_a_reloaded_certificate() {
+    let cluster = Managed::init("");
+    let first = cluster.start(0);
+    done(cluster.folder.command("init renewed --renew --node 1 --from 0 --host localhost,127.0.0.1"));
+    for file in fs::read_dir(cluster.folder.path("renewed/node")).unwrap().map(Result::unwrap) {
+        fs::copy(file.path(), cluster.folder.path("0/node").join(file.file_name())).unwrap();
+    }
+    first.signal(Signal::SIGHUP);
+    first.logged("loaded new certificates", 1);
+    cluster.invite("--servers 1");
+    let address = cluster.addresses(0)[0].replace("127.0.0.1", "localhost");
+    let digits: Vec<_> = address.bytes().map(|byte| format!("{byte:02x}")).collect();
+    assert!(cluster.read("invitation").contains(&digits.concat()), "it does not name {address}");
+    done(cluster.join(1));
 }
 
 #[test]

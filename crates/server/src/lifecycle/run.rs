@@ -32,7 +32,7 @@ use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
 use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
 use crate::service::{InvitationService, KeyExchange, Monitor, Service};
-use crate::setup::init::endpoint_in;
+use crate::setup::init::endpoint_of;
 use crate::store::Store;
 use crate::store::replica_thread::ReplicaThread;
 use crate::tls::{HandshakeCounters, Reload, TicketKeys};
@@ -106,15 +106,16 @@ impl Server {
         let gate = ConcurrencyLimit::new(capacity);
         let counters = Arc::new(HandshakeCounters::default());
         let backup_state = config.backup.as_ref().map(|it| watch::Sender::new(BackupState::new(it.every)));
+        let managed = config.managed.and(tls.clone());
+        let name = config.cluster_name.clone();
         let resources = Resources {
             disk: data.as_ref().map(|data| DiskProbe::new(data.log(), data.snapshots())),
             connections: Arc::clone(&gate),
             connections_configured: config.connections,
             certificates: certificates.clone(),
-            endpoint: config
-                .managed
-                .and(config.tls.as_ref())
-                .and_then(|files| endpoint_in(&files.cert, address.port(), config.cluster_name.as_ref())),
+            endpoint: Box::new(move || {
+                endpoint_of(&managed.as_ref()?.leaf()?, address.port(), name.as_ref())
+            }),
             cluster_name: config.cluster_name.as_ref().map(ToString::to_string),
             cluster_endpoint: config.cluster_name.as_ref().map(|name| name.endpoint(address.port())),
             initial_voters: config.peer_voters.clone(),

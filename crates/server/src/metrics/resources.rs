@@ -23,8 +23,8 @@ pub(crate) struct Resources {
     /// `limits.connections`. The limit in effect is lower if too few files can be opened.
     pub(crate) connections_configured: usize,
     pub(crate) certificates: Vec<Arc<dyn Reload>>,
-    /// The URL of the client port, if its certificate is managed.
-    pub(crate) endpoint: Option<String>,
+    /// Returns the URL of the client port, if its certificate is managed. A reload can change it.
+    pub(crate) endpoint: Box<dyn Fn() -> Option<String> + Send + Sync>,
     /// The setting `tls.cluster_name`.
     pub(crate) cluster_name: Option<String>,
     /// The URL with that name.
@@ -45,7 +45,7 @@ impl Default for Resources {
             connections: ConcurrencyLimit::new(0),
             connections_configured: 0,
             certificates: Vec::new(),
-            endpoint: None,
+            endpoint: Box::new(|| None),
             cluster_name: None,
             cluster_endpoint: None,
             initial_voters: BTreeMap::new(),

@@ -100,6 +100,11 @@ impl<T: Clone> ReloadingCert<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).config.clone()
     }
 
+    /// The certificate in use.
+    pub(crate) fn leaf(&self) -> Option<Leaf> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).leaf.clone()
+    }
+
     /// Reads the files again.
     pub(crate) fn reload(&self) -> ReloadOutcome {
         let read = PemFiles::read(&self.files).inspect(|_| self.warn_of_readable_key());

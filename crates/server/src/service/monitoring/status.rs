@@ -68,7 +68,7 @@ impl Monitor {
             overrides_addresses: !self.resources.address_overrides.is_empty(),
             bindings: self.service.access_control.bindings.digest(),
             jwt_key_error: self.service.access_control.bindings.key_error(),
-            endpoint: self.resources.endpoint.clone(),
+            endpoint: (self.resources.endpoint)(),
             cluster_name: self.resources.cluster_name.clone(),
             renewal_error: certificates.iter().find_map(|port| port.renewal_error()),
             voters_wanted,

@@ -147,10 +147,14 @@ impl Reload for ManagedPort {
     }
 }
 
+/// The URL with the first host in a client port's certificate file.
+pub(super) fn endpoint_in(cert: &Path, port: u16) -> Option<String> {
+    endpoint_of(Leaf::read_all(&input::file::read(cert).ok()?).first()?, port, None)
+}
+
 /// The URL with the first host in a client port's certificate that is not the cluster's `name`.
-pub(crate) fn endpoint_in(cert: &Path, port: u16, name: Option<&ClusterName>) -> Option<String> {
-    let chain = Leaf::read_all(&input::file::read(cert).ok()?);
-    let hosts = hosts_in(chain.first()?);
+pub(crate) fn endpoint_of(cert: &Leaf, port: u16, name: Option<&ClusterName>) -> Option<String> {
+    let hosts = hosts_in(cert);
     let own = hosts.iter().find(|host| name.is_none_or(|name| !name.is(&host.to_string())));
     Some(format!("https://{}:{port}", own.or(hosts.first())?.in_url()))
 }

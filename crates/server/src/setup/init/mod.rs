@@ -54,7 +54,7 @@ pub use error::InitError;
 pub(super) use first::Founding;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
-pub(crate) use managed::{Renewer, endpoint_in};
+pub(crate) use managed::{Renewer, endpoint_of};
 pub use renew::Renew;
 pub use rotation::{Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities};
 pub(super) use system::DATA as SYSTEM_DATA;
@@ -247,7 +247,7 @@ pub fn init_operator(operator: &str, target: &Path, from: &Path) -> Result<(), I
     let clients = open_clients(from)?;
     let own = || {
         let listen: SocketAddr = config_in(from).ok()?.get("listen")?.as_str()?.parse().ok()?;
-        Some(shell_quoted(&endpoint_in(&from.join("node/server.crt"), listen.port(), None)?))
+        Some(shell_quoted(&managed::endpoint_in(&from.join("node/server.crt"), listen.port())?))
     };
     let endpoints =
         operator_endpoints(from).or_else(own).unwrap_or_else(|| "https://localhost:7400".to_owned());
