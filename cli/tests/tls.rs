@@ -8,7 +8,7 @@ use std::path::Path;
 
 use nix::sys::signal::Signal;
 use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
-use support::{PATIENCE, Server, binary, connect, init, said, serve, tenure, until};
+use support::{PATIENCE, Server, binary, connect, done, init, said, serve, tenure, until};
 use tenure_client::{Claim, ClientCertFiles, Options, Session, Tls, TlsFiles};
 
 /// Runs a command that must fail to connect, and returns its stderr.
@@ -87,7 +87,9 @@ fn connection_limit_is_explained_and_admits_an_operator() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let options = Options { tls: Some(tls), ..Options::new(vec![member.endpoint().parse().unwrap()]) };
     let session = runtime.block_on(Session::connect(options)).unwrap();
-    let (code, said) = said(&mut member.command(&["get", "a", "--patience", "500ms"]));
+    let token = member.path("token");
+    done(member.operator(&["token", "create", "r", "--role", "reader", "--out", &token]));
+    let (code, said) = said(&mut member.command(&["get", "a", "--token-file", &token]));
     assert_eq!(code, Some(3), "{said}");
     has(&said, &["1 connections are open (the limit)", "raise limits.connections"]);
     let (code, said) = support::said(&mut member.operator(&["get", "a"]));

@@ -27,7 +27,9 @@ const INNER_RESERVE_MAX: usize = 1_024;
 /// Counts permits up to a limit.
 pub(crate) struct ConcurrencyLimit {
     limit: usize,
-    inside: AtomicUsize,
+    regular: AtomicUsize,
+    /// Counted apart, so that a stream of overflow connections does not keep the member full.
+    overflow: AtomicUsize,
     emptied: Notify,
 }
 
@@ -45,7 +47,8 @@ pub(crate) struct Permit {
 impl ConcurrencyLimit {
     /// Allows `limit` permits at a time.
     pub(crate) fn new(limit: usize) -> Arc<ConcurrencyLimit> {
-        Arc::new(ConcurrencyLimit { limit, inside: AtomicUsize::new(0), emptied: Notify::new() })
+        let (regular, overflow) = Default::default();
+        Arc::new(ConcurrencyLimit { limit, regular, overflow, emptied: Notify::new() })
     }
 
     /// Takes a permit, if one is left.
@@ -55,18 +58,22 @@ impl ConcurrencyLimit {
 
     /// Takes one of `extra` overflow permits beyond the limit.
     pub(crate) fn enter_overflow(self: &Arc<Self>, extra: usize) -> Option<Arc<Permit>> {
-        self.enter_below(self.limit.saturating_add(extra), true)
+        self.enter_below(extra, true)
     }
 
     fn enter_below(self: &Arc<Self>, limit: usize, is_overflow: bool) -> Option<Arc<Permit>> {
         let room = |inside| (inside < limit).then_some(inside + 1);
-        self.inside.fetch_update(Ordering::AcqRel, Ordering::Acquire, room).ok()?;
+        self.counter(is_overflow).fetch_update(Ordering::SeqCst, Ordering::SeqCst, room).ok()?;
         Some(Arc::new(Permit {
             gate: Arc::clone(self),
             is_overflow,
             slot: OnceLock::new(),
             refused: Notify::new(),
         }))
+    }
+
+    fn counter(&self, is_overflow: bool) -> &AtomicUsize {
+        if is_overflow { &self.overflow } else { &self.regular }
     }
 
     /// The maximum number of regular permits.
@@ -76,7 +83,7 @@ impl ConcurrencyLimit {
 
     /// The number of permits in use.
     pub(crate) fn inside(&self) -> usize {
-        self.inside.load(Ordering::Acquire)
+        self.regular.load(Ordering::SeqCst) + self.overflow.load(Ordering::SeqCst)
     }
 
     /// Waits until all permits are released.
@@ -134,7 +141,7 @@ impl Drop for Permit {
     fn drop(&mut self) {
         // The connection that gets this permit next must find the slot free.
         self.slot.take();
-        if self.gate.inside.fetch_sub(1, Ordering::AcqRel) == 1 {
+        if self.gate.counter(self.is_overflow).fetch_sub(1, Ordering::SeqCst) == 1 {
             self.gate.emptied.notify_waiters();
         }
     }
@@ -244,7 +251,7 @@ mod tests {
         let extra = gate.enter_overflow(1).unwrap();
         assert_eq!(extra.beyond(), Some(1));
         assert!(gate.enter_overflow(1).is_none() && gate.enter().is_none());
-        drop((first, extra));
-        assert!(gate.enter().is_some());
+        drop(first);
+        assert!(gate.enter().is_some(), "an overflow permit takes no regular one");
     }
 }

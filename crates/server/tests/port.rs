@@ -60,6 +60,19 @@ fn operators_are_served_at_the_connection_limit() {
 }
 
 #[test]
+fn sessions_beyond_the_limit_leave_room_for_probes() {
+    let node = Node::start_with(|config| config.connections = 1);
+    until("all connections are closed", || node.server().connections() == 0);
+    let _held = node.session();
+    let url = format!("ws://{}/v1/session", node.address());
+    let open = |_| tokio_tungstenite::tungstenite::client(&url, connect(node.address())).ok();
+    let sessions: Vec<_> = (0..25).filter_map(open).collect();
+    assert_eq!(sessions.len(), 24);
+    assert_eq!(node.get("/healthz").status, 200);
+    until("the sessions are closed", || node.server().connections() == 1);
+}
+
+#[test]
 fn idle_connections_beyond_the_limit_are_closed() {
     let node = Node::start_with(|config| config.connections = 1);
     let _held = node.session();

@@ -4,7 +4,7 @@ use serde_json::json;
 use support::etcd::{Gateway, code};
 use support::guarded::Guarded;
 use support::juju::{Juju, MODEL, model_path};
-use support::{http, until};
+use support::{call, http, until};
 
 const CONFIG: &str = "[limits]\nconnections = 21\n[etcd]\nlisten = '127.0.0.1:0'\n\
                       [juju]\nenabled = true\nagent_ratelimit_max = 0\n";
@@ -76,6 +76,34 @@ fn holder_extends_and_releases_beyond_the_limits() {
         assert_eq!(member.post(Some(&token), "/v1/extend", &grant).status, 200);
         assert_eq!(member.post(Some(&token), "/v1/release", &grant).status, 200);
         assert_eq!(member.claim(&token, "default", "billing", "b").problem().1, "overloaded");
+    }
+}
+
+#[test]
+fn holder_gets_a_short_session_beyond_the_limits() {
+    for member in [Guarded::start_with(CONFIG), with_small_default()] {
+        let token = member.token("billing", "app", &json!({"namespace": "default"})).1;
+        let granted = member.claim(&token, "default", "billing", "a");
+        let grant = json!({"name": "billing", "token": granted.json()["token"], "instance": "7"});
+        until("other connections close", || member.server().connections() == 0);
+        let _sessions: Vec<_> = (0..21).map(|_| member.session(&token)).collect();
+
+        // The refused call comes first, as when a client repeats its watch on a new connection.
+        let mut session = member.session(&token);
+        call(&mut session, 1, "claim", json!({"name": "billing", "holder": "b"}));
+        call(&mut session, 2, "hello", json!({"version": 1, "agent": "test"}));
+        call(&mut session, 3, "extend", grant.clone());
+        call(&mut session, 4, "release", grant);
+        let (frames, close_code) = session.rest();
+        let reply = |id: u64| &frames.iter().find(|frame| frame["id"] == id).unwrap()["reply"];
+        let error = &reply(1)["error"];
+        assert_eq!(error["code"], "overloaded");
+        assert!(error["message"].as_str().unwrap().contains("21 connections"), "{error}");
+        for (id, kind) in [(2, "welcome"), (3, "granted"), (4, "released")] {
+            assert!(reply(id)[kind].is_object(), "{frames:?}");
+        }
+        assert!(frames.iter().any(|frame| frame["push"]["going"].is_object()), "{frames:?}");
+        assert_eq!(close_code, Some(1001));
     }
 }
 

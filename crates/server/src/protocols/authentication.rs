@@ -22,17 +22,16 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header
 use axum::middleware::Next;
 use axum::response::Response;
 use input::secret::is_jwt;
-use lease::Ttl;
-use replica::shares::Exhausted;
 
 use super::RouterState;
 use super::activity::Activity;
+use super::exceeded::{Exceeded, RETRY_AFTER};
 use super::reply::{problem, problem_as};
 use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, Source};
 use crate::os::clock::wall_seconds;
-use crate::service::{Service, lookup_rate_exceeded, refused_credential, retry_after_ms, unauthenticated};
+use crate::service::{Service, lookup_rate_exceeded, refused_credential, unauthenticated};
 use crate::tls::{ClientCertificate, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
@@ -40,7 +39,7 @@ use crate::tls::{ClientCertificate, Role};
 const PUBLIC_PATHS: [&str; 4] = ["/v1/join", "/healthz", "/readyz", "/v1/openapi.json"];
 /// Paths that a holder needs to keep its lease or to hand it over. A full member still serves them.
 /// A client repeats its `hello` after a broken connection.
-const HOLDER_PATHS: [&str; 3] = ["/v1/extend", "/v1/release", "/v1/hello"];
+const HOLDER_PATHS: [&str; 4] = ["/v1/extend", "/v1/release", "/v1/hello", "/v1/session"];
 /// The header with the id of the cluster that a request is meant for.
 static CLUSTER_HEADER: HeaderName = HeaderName::from_static("tenure-cluster");
 const SCHEME: &str = "bearer ";
@@ -118,28 +117,30 @@ pub(super) async fn authenticate(service: &Service, mut request: Request, next: 
         return challenge(error);
     }
     let version = request.version();
-    let is_last = match count_connection(&request, &caller) {
-        Ok(is_last) => is_last,
-        Err(why) => return closing(too_many_connections(why), version),
-    };
+    let exceeded = count_connection(&request, &caller);
+    let is_for_holders = is_for_holders(request.uri().path());
+    // The connection must close after this request, to make room for the next holder.
+    let is_last = exceeded.is_some() && is_for_holders;
+    match exceeded {
+        // `overflow::rejection` has let the request pass, and an operator's session stays open.
+        Some(Exceeded::Member(_)) if !is_for_holders || caller.principal.is_privileged() => {}
+        Some(exceeded) if is_for_holders => drop(request.extensions_mut().insert(exceeded)),
+        Some(exceeded) => return closing(problem(exceeded.problem(RETRY_AFTER)), version),
+        None => {}
+    }
     if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
         activity.record_authentication();
     }
     request.extensions_mut().insert(Arc::new(caller));
     let response = next.run(request).await;
-    if is_last { closing(response, version) } else { response }
+    let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
+    if is_last && !is_upgraded { closing(response, version) } else { response }
 }
 
-/// Counts the connection against the credential name. Returns true for a holder's request beyond
-/// a limit. Its connection must then close, to make room for the next holder.
-fn count_connection(request: &Request, caller: &Caller) -> Result<bool, Exhausted> {
-    let Some(permit) = request.extensions().get::<Arc<Permit>>() else { return Ok(false) };
-    let counted = permit.assign(caller);
-    let is_beyond_limit = counted.is_err() || permit.beyond().is_some();
-    if is_beyond_limit && is_for_holders(request.uri().path()) {
-        return Ok(true);
-    }
-    counted.map(|()| false)
+/// Counts the connection against the credential name. Returns the limit that it is beyond, if any.
+fn count_connection(request: &Request, caller: &Caller) -> Option<Exceeded> {
+    let permit = request.extensions().get::<Arc<Permit>>()?;
+    permit.beyond().map(Exceeded::Member).or_else(|| permit.assign(caller).err().map(Exceeded::Credential))
 }
 
 /// Whether the request is meant for another cluster. A connection pool or a load balancer can
@@ -279,14 +280,6 @@ fn bearer(headers: &HeaderMap) -> Option<String> {
     let text = String::from_utf8_lossy(value.as_bytes()).into_owned();
     let is_bearer = text.get(..SCHEME.len()).is_some_and(|scheme| scheme.eq_ignore_ascii_case(SCHEME));
     Some(if is_bearer { text[SCHEME.len()..].to_owned() } else { String::new() })
-}
-
-fn too_many_connections(why: Exhausted) -> Response {
-    let message = format!(
-        "{why}. Nothing was done; close unused clients, use another member, or raise limits.connections"
-    );
-    let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
-    problem(Problem::new(Code::Overloaded, message).retry_after_ms(millis))
 }
 
 /// Makes `response` the last of an HTTP/1 connection.

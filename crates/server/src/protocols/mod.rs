@@ -5,6 +5,7 @@ mod activity;
 pub(crate) mod authentication;
 mod dashboard;
 pub(crate) mod etcd_port;
+mod exceeded;
 mod gate;
 mod head;
 pub(crate) mod http;

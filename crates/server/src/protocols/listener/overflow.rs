@@ -13,24 +13,25 @@
 //! ```
 //!
 //! Operators must present a token or certificate. Without authentication, overflow connections
-//! serve only the public paths and those of holders.
+//! serve only the public paths and those of holders. A holder's session is short, and serves only the
+//! same calls (`session::short`).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::wire::{Code, Problem, Span};
+use api::wire::Problem;
 use axum::extract::Request;
 use axum::http::Version;
 use axum::http::header::CONNECTION;
 use axum::response::{IntoResponse, Response};
-use lease::Ttl;
 
 use crate::connection_limit::Permit;
 use crate::log::LogLimiter;
 use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_for_holders, is_public};
+use crate::protocols::exceeded::{Exceeded, RETRY_AFTER};
 use crate::protocols::reply::problem;
-use crate::service::{Service, retry_after_ms};
+use crate::service::Service;
 
 /// Maximum number of overflow connections.
 pub(crate) const OVERFLOW_MAX: usize = 32;
@@ -59,13 +60,7 @@ pub(crate) fn rejection(service: &Service, request: &Request) -> Option<Response
 
 /// The error for a connection beyond the limit.
 pub(crate) fn full(limit: usize) -> Problem {
-    let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
-    let message = format!(
-        "{limit} connections are open (the limit). Nothing was done; retry in {}, use another member, or \
-         raise limits.connections",
-        Span(millis)
-    );
-    Problem::new(Code::Overloaded, message).retry_after_ms(millis)
+    Exceeded::Member(limit).problem(RETRY_AFTER)
 }
 
 /// Logs a rejected connection.

@@ -20,6 +20,7 @@ mod claims_only;
 mod outbox;
 mod pings;
 mod registry;
+mod short;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -39,8 +40,10 @@ pub(crate) use outbox::GoAway;
 pub(crate) use registry::Registry;
 pub(super) use registry::{Disconnect, SessionGuard};
 
+use self::short::ShortSession;
 use super::RouterState;
 use super::authentication::RequestContext;
+use super::exceeded::{Exceeded, RETRY_AFTER};
 use super::reply::problem;
 use super::websocket::{self, Upgrade};
 use crate::connection_limit::Permit;
@@ -76,6 +79,7 @@ pub(super) async fn session(
     State(protocols): State<RouterState>,
     context: RequestContext,
     permit: Option<Extension<Arc<Permit>>>,
+    exceeded: Option<Extension<Exceeded>>,
     upgrade: Result<Upgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     let upgrade = match upgrade {
@@ -93,8 +97,16 @@ pub(super) async fn session(
         }
         tokio::time::sleep(STATE_POLL).await;
     }
+    let mut short = None;
+    if let Some(Extension(exceeded)) = exceeded {
+        let Some(slot) = protocols.sessions.short.enter() else {
+            return problem(exceeded.problem(RETRY_AFTER));
+        };
+        short = Some(Box::new(ShortSession::new(exceeded, slot)));
+    }
+    let permit = permit.map(|Extension(permit)| permit);
     let response = websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
-        task::Session::new(socket, &protocols, context.caller, permit.map(|Extension(permit)| permit))
+        task::Session::new(socket, &protocols, context.caller, permit, short)
     });
     ([(binary::HEADER, binary::VERSION), (api::wire::PATIENCE_OFFER_HEADER, "1")], response).into_response()
 }

@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 use super::outbox::{GoAway, Outbox};
+use super::short;
+use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::Caller;
 
 /// A long-lived connection of any protocol that accepts go-away notices.
@@ -22,12 +24,24 @@ impl Disconnect for Outbox {
 }
 
 /// Every session of this process.
-#[derive(Default)]
 pub(crate) struct Registry {
     sessions: Mutex<Sessions>,
     /// The number of live sessions, for readers that must not take the lock.
     count: AtomicUsize,
     emptied: Notify,
+    /// Limits the short sessions.
+    pub(super) short: Arc<ConcurrencyLimit>,
+}
+
+impl Default for Registry {
+    fn default() -> Registry {
+        Registry {
+            sessions: Mutex::default(),
+            count: AtomicUsize::new(0),
+            emptied: Notify::new(),
+            short: ConcurrencyLimit::new(short::SESSIONS_MAX),
+        }
+    }
 }
 
 #[derive(Default)]

@@ -14,6 +14,7 @@ use replica::Absence;
 
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
+use super::short::ShortSession;
 use super::{SessionTimeouts, call, claims_only, pings};
 use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
@@ -56,6 +57,8 @@ pub(super) struct Session {
     accepts_binary: bool,
     /// Whether the latest frame has started a task.
     has_spawned: bool,
+    /// Set if the connection is beyond a limit.
+    short: Option<Box<ShortSession>>,
     guard: SessionGuard,
     _permit: Option<Arc<Permit>>,
 }
@@ -92,6 +95,7 @@ impl Session {
         protocols: &RouterState,
         caller: Arc<Caller>,
         permit: Option<Arc<Permit>>,
+        short: Option<Box<ShortSession>>,
     ) -> Session {
         let outbox = Outbox::new();
         let guard = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Disconnect>, &caller);
@@ -112,6 +116,7 @@ impl Session {
             due: None,
             has_valid_token: true,
             accepts_binary: false,
+            short,
             _permit: permit,
         }
     }
@@ -120,6 +125,11 @@ impl Session {
         let due =
             || pings::due(self.socket.last_activity, self.times.ping_every, self.guard.registry.count());
         (!self.pinged && !self.socket.is_closing()).then(due)
+    }
+
+    /// When a short session must begin to drain.
+    fn short_end(&self) -> Option<Instant> {
+        self.short.as_ref().filter(|_| self.socket.phase == Phase::Open).map(|short| short.ends_at())
     }
 
     fn answer_overdue(&mut self, now: Instant) {
@@ -221,6 +231,15 @@ impl Session {
     }
 
     fn begin(&mut self, frame: ClientFrame, now: Instant) {
+        if let Some(short) = &mut self.short
+            && let Err(problem) = short.admit(&frame.call, now)
+        {
+            if !std::mem::replace(&mut short.is_advised, true) {
+                let why = short.reason();
+                self.send_go_away(&why, RECONNECT_DELAY_SHORT);
+            }
+            return self.reject_frame(Some(frame.id), problem);
+        }
         self.has_spawned = Service::needs_task(&frame.call);
         if let Some(reply) = call::begin(&self.service, &self.caller, &self.outbox, frame, now, &mut self.due)
         {
@@ -284,7 +303,7 @@ impl Protocol for Session {
     }
 
     fn next_update(&self) -> Option<Instant> {
-        self.due.into_iter().chain(self.next_ping()).min()
+        self.due.into_iter().chain(self.next_ping()).chain(self.short_end()).min()
     }
 
     fn silence_deadline(&self) -> Option<Instant> {
@@ -311,6 +330,11 @@ impl Protocol for Session {
                 self.send_go_away(&why, RECONNECT_DELAY)
             }
             _ => {}
+        }
+        if self.short_end().is_some_and(|end| end <= now)
+            && let Some(why) = self.short.as_ref().map(|short| short.reason())
+        {
+            self.drain(&why, &Resumption::NewSession, RECONNECT_DELAY, now);
         }
         if self.due.is_some_and(|due| due <= now) {
             self.answer_overdue(now);
