@@ -33,8 +33,11 @@ public final class Call {
   private static final long SLOW_HEDGE_DELAY_MS = 5_000;
   private static final long PROBE_AFTER_MS = 500;
 
+  /** While a grant is at stake, a pong has this long before another connection is tried too. */
+  private static final long PONG_HEAD_START_MS = 250;
+
   /** The cluster keeps the place of an absent waiter for this long. */
-  private static final long PLACE_MS = 5_000;
+  static final long PLACE_MS = 5_000;
 
   private static final long WAITER_PAUSE_MS = 500;
   private static final long PAUSE_MS = 1_000;
@@ -253,7 +256,7 @@ public final class Call {
   private void onOverdue(Link link) {
     if (link.isUsable() && !session.links.hasAlternative()) {
       // A second frame on a working connection would not help.
-      link.probe(hedgeDelay);
+      link.probe(concernsGrant() ? Math.min(hedgeDelay, PONG_HEAD_START_MS) : hedgeDelay);
       retryTimer.after(hedgeDelay, () -> onOverdue(link));
       return;
     }
@@ -384,7 +387,7 @@ public final class Call {
     }
   }
 
-  private boolean concernsGrant() {
+  boolean concernsGrant() {
     return verb == Verb.EXTEND || verb == Verb.RELEASE;
   }
 

@@ -31,6 +31,11 @@ final class Link implements WebSocket.Listener {
   private static final long LISTEN_MS = 600_000;
   private static final long IDLE_MS = 10_000;
 
+  /** While an acquire waits, a silence of its ttl causes a probe. These limit that time. */
+  private static final long PROBE_INTERVAL_MS_MIN = 1_000;
+
+  private static final long PROBE_INTERVAL_MS_MAX = 20_000;
+
   private enum State {
     OPENING,
     CURRENT,
@@ -45,6 +50,9 @@ final class Link implements WebSocket.Listener {
   private final Links links;
   private final WebSocket socket;
   private final Loop.Timer probeTimer;
+
+  /** Repeats the probe while an acquire waits. */
+  private final Loop.Timer waitTimer;
 
   /** The idle check of a current link, or the end of one that was left. */
   private final Loop.Timer lifeTimer;
@@ -69,6 +77,9 @@ final class Link implements WebSocket.Listener {
 
   private boolean isSilent;
 
+  /** When the last message or pong arrived. */
+  private long heardAt;
+
   /** From when the member wants the client to use another one. */
   private long goingAt = Clock.NEVER;
 
@@ -79,6 +90,7 @@ final class Link implements WebSocket.Listener {
     this.address = address;
     this.access = access;
     probeTimer = loop.timer();
+    waitTimer = loop.timer();
     lifeTimer = loop.timer();
     socket = WebSocket.connect(loop.selector(), endpoint, address, access, this);
   }
@@ -112,6 +124,11 @@ final class Link implements WebSocket.Listener {
     Attempt attempt = new Attempt(call, this, write(call.verb.request, request), request, now);
     pending.put(attempt.id(), attempt);
     inFlight.merge(call.verb.lane, 1, Integer::sum);
+    if (call.verb == Verb.ACQUIRE && waitTimer.isSet()) {
+      waitTimer.advanceTo(now + probeInterval(attempt));
+    } else if (call.verb == Verb.ACQUIRE) {
+      waitTimer.at(now + probeInterval(attempt), this::checkWaiters);
+    }
     return attempt;
   }
 
@@ -159,6 +176,8 @@ final class Link implements WebSocket.Listener {
     isSilent = tick() >= quietMsMax;
     if (quietMs > 0) {
       probeTimer.after(TICK_MS, this::checkProbe);
+    } else {
+      heardAt = Clock.now();
     }
     if (isSilent == wasSilent) {
       return;
@@ -167,6 +186,27 @@ final class Link implements WebSocket.Listener {
       Log.warn("the member at " + endpoint + " is silent: trying another connection");
     }
     links.review();
+  }
+
+  /** An acquire gets no reply from a member that has fallen silent, or while the lease is held. */
+  private void checkWaiters() {
+    long interval = Clock.NEVER;
+    for (Attempt attempt : pending.values()) {
+      if (attempt.call().verb == Verb.ACQUIRE) {
+        interval = Math.min(interval, probeInterval(attempt));
+      }
+    }
+    long due = heardAt + interval;
+    if (Clock.now() >= due) {
+      probe(PROBE_MS);
+      due = Clock.now() + interval;
+    }
+    waitTimer.at(due, this::checkWaiters);
+  }
+
+  private static long probeInterval(Attempt acquire) {
+    long ttl = acquire.request().number("ttl_ms", PROBE_INTERVAL_MS_MAX);
+    return Math.min(PROBE_INTERVAL_MS_MAX, Math.max(PROBE_INTERVAL_MS_MIN, ttl));
   }
 
   private void checkIdle(long earlierReads) {
@@ -184,6 +224,7 @@ final class Link implements WebSocket.Listener {
     }
     state = State.LEFT;
     probeTimer.cancel();
+    waitTimer.cancel();
     links.onLeft(this, cause);
     boolean expectsReplies = false;
     for (Attempt attempt : List.copyOf(pending.values())) {
@@ -222,6 +263,7 @@ final class Link implements WebSocket.Listener {
     state = State.CLOSED;
     socket.close();
     probeTimer.cancel();
+    waitTimer.cancel();
     lifeTimer.cancel();
     links.onClosed(this, cause);
     for (Attempt attempt : List.copyOf(pending.values())) {
@@ -232,6 +274,7 @@ final class Link implements WebSocket.Listener {
 
   @Override
   public void message(JsonObject frame) {
+    heardAt = Clock.now();
     if (frame.has("push")) {
       onPush(variant(frame, "push"));
     } else if (frame.has("reply")) {

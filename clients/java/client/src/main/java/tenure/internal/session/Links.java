@@ -61,6 +61,9 @@ final class Links {
 
   private long pausedAt;
 
+  /** When the client last lost a usable link. */
+  private long disconnectedAt = -Clock.NEVER;
+
   /** True during a round, and during the reads of files before and after it. */
   private boolean isSeeking;
 
@@ -121,6 +124,18 @@ final class Links {
         && link.address.equals(address);
   }
 
+  /** Whether a round should repeat its dials, instead of waiting for their timeouts. */
+  boolean isUrgent() {
+    return usable() == null && session.isUrgent(disconnectedAt);
+  }
+
+  /** Ends the round if a silent link has responded after all. */
+  void endNeedlessRound() {
+    if (replacementAt() >= Clock.NEVER) {
+      endRound();
+    }
+  }
+
   void flush() {
     // A link that fails removes itself from the list.
     for (Link link : List.copyOf(open)) {
@@ -145,6 +160,7 @@ final class Links {
   void review() {
     if (isConnected && usable() == null) {
       failedRounds = 0;
+      disconnectedAt = Clock.now();
       pause.cancel();
     }
     isConnected = usable() != null;

@@ -14,15 +14,24 @@ import tenure.internal.loop.Clock;
 import tenure.internal.loop.Loop;
 
 /**
- * Tries each address of each endpoint once, until one sends a welcome.
+ * Tries each address of each endpoint, until one sends a welcome.
  *
  * <p>The next address starts in parallel only while all earlier ones are silent. A cold JVM
  * computes for seconds in a handshake, and would otherwise race itself.
+ *
+ * <p>A load balancer may send one connection to a dead member and the next to a healthy one. So an
+ * urgent round repeats its addresses while a dial is silent. It fails once all dials have failed.
  */
 final class Round {
   private static final long NEXT_ADDRESS_MS = 300;
   private static final long NEXT_ENDPOINT_MS = 500;
   private static final long DIAL_MS_MAX = 30_000;
+
+  /** A repeat starts only while fewer dials than this are open. */
+  private static final int DIALS_MAX = 4;
+
+  /** The round must end at some time, so that the next one reads names and files again. */
+  private static final int REPEATS_MAX = 20;
 
   /** After this time, a lookup gives way to the name's previous addresses. */
   private static final long LOOKUP_MS = 250;
@@ -36,9 +45,14 @@ final class Round {
   private final Loop.Timer ticker;
   private final Deque<Endpoint> endpoints;
   private final Deque<Target> targets = new ArrayDeque<>();
+
+  /** The targets that have been dialled, in the order of their repeats. */
+  private final Deque<Target> tried = new ArrayDeque<>();
+
   private final List<Link> dials = new ArrayList<>();
   private final Map<Endpoint, IOException> failures = new LinkedHashMap<>();
   private int lookups;
+  private int repeats;
 
   /** The time since the last lookup or dial began, counted in ticks. */
   private long sinceStart;
@@ -78,6 +92,7 @@ final class Round {
 
   private void tick() {
     ticker.after(Link.TICK_MS, this::tick);
+    links.endNeedlessRound();
     sinceStart += Link.TICK_MS;
     long shortest = Long.MAX_VALUE;
     for (Link dial : List.copyOf(dials)) {
@@ -89,20 +104,30 @@ final class Round {
     }
     long headStart = targets.isEmpty() ? NEXT_ENDPOINT_MS : NEXT_ADDRESS_MS;
     if (Math.min(shortest, sinceStart) >= headStart) {
+      if (mayRepeat()) {
+        repeats++;
+        targets.add(tried.remove());
+      }
       advance();
     }
+  }
+
+  private boolean mayRepeat() {
+    boolean hasTriedAll = targets.isEmpty() && endpoints.isEmpty();
+    boolean hasRoom = !dials.isEmpty() && dials.size() < DIALS_MAX && repeats < REPEATS_MAX;
+    return hasTriedAll && hasRoom && links.isUrgent();
   }
 
   private void advance() {
     if (isOver) {
       return;
     }
-    sinceStart = 0;
     if (!targets.isEmpty()) {
       dial(targets.remove());
     } else if (!endpoints.isEmpty()) {
       Endpoint endpoint = endpoints.remove();
       long timeout = links.resolver.known(endpoint) ? LOOKUP_MS : silenceMax;
+      sinceStart = 0;
       lookups++;
       loop.await(done -> links.resolver.refresh(endpoint, done), timeout, () -> onLookup(endpoint));
     } else if (dials.isEmpty() && lookups == 0) {
@@ -126,6 +151,8 @@ final class Round {
   }
 
   private void dial(Target target) {
+    sinceStart = 0;
+    tried.add(target);
     try {
       Link link = new Link(links, loop, target.endpoint(), target.address(), access);
       dials.add(link);

@@ -46,6 +46,10 @@ public final class Session {
   private final Set<Call> calls = new HashSet<>();
 
   private int acquires;
+
+  /** How many of the calls extend, confirm or release a grant. */
+  private int grantCalls;
+
   private long seq;
   private long lastResponseTime;
 
@@ -144,15 +148,27 @@ public final class Session {
     calls.add(call);
     if (call.verb == Verb.ACQUIRE) {
       acquires++;
+    } else if (call.concernsGrant()) {
+      grantCalls++;
     }
     return true;
   }
 
   void unregister(Call call) {
     outbox.remove(call);
-    if (calls.remove(call) && call.verb == Verb.ACQUIRE) {
-      acquires--;
+    if (!calls.remove(call)) {
+      return;
     }
+    if (call.verb == Verb.ACQUIRE) {
+      acquires--;
+    } else if (call.concernsGrant()) {
+      grantCalls--;
+    }
+  }
+
+  /** Whether waiting for a silent dial could cost a grant, or a waiter's place. */
+  boolean isUrgent(long disconnectedAt) {
+    return grantCalls > 0 || (acquires > 0 && Clock.now() - disconnectedAt < Call.PLACE_MS);
   }
 
   void enqueue(Call call) {
