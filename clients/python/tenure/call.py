@@ -108,6 +108,7 @@ class Call:
         # Shorten the backoff only if an existing grant could expire.
         is_urgent = verb == "extend" or hedge_delay is not None or "cooldown_ms" in body
         self._at_stake = ttl if is_urgent else None
+        self._concerns_grant = ttl is not None and (is_urgent or verb in ("release", "transfer"))
         self._slow_hedge_delay = SLOW_HEDGE_DELAY_DEFAULT
         if hedge_delay is None and ttl is not None and ttl >= TTL_SECONDS_MIN:
             hedge_delay = ttl / 6
@@ -133,12 +134,14 @@ class Call:
         """Sends the call until it has an outcome. Returns the response, and the send time of the
         successful attempt. `next_seq` supplies a new sequence number after the error `late`.
         """
+        self._links.urgency.grant_calls += self._concerns_grant
         try:
             with CancelScope() as scope:
                 return await self._retry(scope, next_seq)
             assert self._late_success is not None, "only a late success cancels the scope"
             return self._late_success
         finally:
+            self._links.urgency.grant_calls -= self._concerns_grant
             for link, frame in self._overdue:
                 link.forget(frame)
             for attempt in self._unanswered:
@@ -172,7 +175,7 @@ class Call:
                 self._record(attempt)
                 return answer, attempt.sent_at
             if self.verb == "acquire":
-                self._links.hurry()
+                self._links.urgency.hurry()
             if verdict in (Verdict.AGAIN, Verdict.DOUBT):
                 if answer["code"] == "late" and next_seq is not None:
                     if "names" in self.body and self._unanswered:
@@ -258,13 +261,15 @@ class Call:
                 await link.await_reply(frame, self._left(overdue))
                 if not reply.done() and self._clock.now() >= overdue:
                     overdue = self._clock.now() + int(self._hedge_delay * SECOND)
-                    if self._links.has_alternative():
+                    if self._links.has_alternative() or link.cause is not None:
                         link.leave("an answer was overdue")
                         self._overdue.append((link, frame))
                         self._listen(attempt, reply, scope)
                         break
                     # Resending on a working connection would not help. Replace it if it is dead.
                     link.probe(self._hedge_delay)
+                    if self._concerns_grant:
+                        self._links.suspect(link)
         finally:
             if not reply.done() and (link, frame) not in self._overdue:
                 link.forget(frame)

@@ -305,7 +305,7 @@ class Grant:
             ends = max(ends, cooldown_end + SECOND if self.is_job else self.safe_until)
             ttl = min(ttl, COOLDOWN_TTL_MAX)
             waiting = self.channel.waiting() if self.is_job else contextlib.nullcontext()
-            with self.channel.links.urging(ttl), waiting:
+            with self.channel.links.urgency.urging(ttl), waiting:
                 await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
         else:
             ends = first.sent_at + int(DEADLINE_SECONDS * SECOND) if first else ends

@@ -24,7 +24,7 @@ from .credentials import Credentials
 from .dial import Resolver, dial
 from .fork import process
 from .outcome import STANDING
-from .silence import SilenceDetector
+from .silence import SilenceDetector, probe_interval
 from .tickets import keep_ticket
 from .websocket import Socket
 
@@ -216,6 +216,7 @@ class Link:
         if verb in STANDING:
             self._standing.add(frame)
         if verb in ("acquire", "wait") and self.cause is None:
+            self.silence.intervals[frame] = probe_interval(body)
             self.silence.expect(frame, age)
         if verb == "watch":
             self._streams[frame] = Stream()
@@ -249,6 +250,7 @@ class Link:
     def forget(self, frame: int) -> None:
         """Drops a reply that is no longer needed, and cancels the call if the member keeps it
         open."""
+        self.silence.intervals.pop(frame, None)
         is_unanswered = self._pending.pop(frame, None) is not None and frame not in self._standing
         if is_unanswered and self.cause is None and self._process == process():
             self.silence.expect(frame)  # A short deadline ends a call before it can fail over.
@@ -285,6 +287,14 @@ class Link:
                 DRAIN_SECONDS if self._pending else 0, self._drop_after_claims, latest
             )
 
+    def abandon(self, cause: str) -> None:
+        """Like `leave`, for a silent member: all calls move to another link."""
+        self.leave(cause)
+        for frame in list(self._pending):
+            self._answer(frame, None)
+        if not self._claims:
+            self._drop()
+
     def lose(self, cause: str) -> None:
         """Closes the link at once."""
         self.leave(cause)
@@ -293,6 +303,7 @@ class Link:
     def probe(self, within: float) -> None:
         """Pings the member, and gives up the link if it does not respond `within` seconds."""
         if self._probe is None or self._probe.done():
+            self.silence.note_ping()
             self._probe = asyncio.create_task(self._ping(within))
 
     async def close(self) -> None:
@@ -349,11 +360,7 @@ class Link:
             async with timers.timeout_in_ticks(within):
                 await (await self.socket.ping())
         except (OSError, WebSocketException):
-            self.leave("no response to a ping")
-            for frame in list(self._pending):
-                self._answer(frame, None)
-            if not self._claims:
-                self._drop()
+            self.abandon("no response to a ping")
 
     # The library's own pings would close a link that must stay open for a claim.
     async def _keep_alive(self) -> None:
@@ -400,6 +407,7 @@ class Link:
         if reply is not None and "watching" in reply:
             return
         self._standing.discard(frame)
+        self.silence.intervals.pop(frame, None)
         if stream is not None:
             stream.queue.put_nowait(reply)
             del self._streams[frame]

@@ -6,10 +6,9 @@ connect ──▶ opening ──▶ current
 """
 
 import asyncio
-import contextlib
 import logging
 import random
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine
 from ssl import SSLContext
 from typing import Any
 
@@ -25,6 +24,7 @@ from .mistakes import warn_once
 from .outcome import OtherCluster, Refused, TenureError, Unavailable
 from .race import race
 from .refresh import Refreshed
+from .urgency import Urgency
 from .version import ClusterVersion
 from .visit import Visit
 
@@ -33,9 +33,9 @@ CONNECT_SECONDS_MAX = 2.0
 NOT_READY_PAUSES = (0.5, 0.5, 1.0, 1.0, 2.0)
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
 SPREAD_SECONDS = 0.25
-#: How long the cluster keeps the place of a waiter whose acquire was cut, in seconds.
-PLACE_SECONDS = 5.0
-#: The longest pause during that time, in seconds.
+#: After an overdue response, a pong has this many seconds before another connection is tried too.
+PONG_HEAD_START_SECONDS = 0.25
+#: The longest pause while the cluster keeps the place of an absent waiter, in seconds.
 RETURN_SECONDS_MAX = 0.5
 #: A session that has been connected logs an outage after this many failed rounds.
 OUTAGE_ROUNDS = 4
@@ -101,11 +101,7 @@ class Links:
         self.version = ClusterVersion()
         self._resolver = Resolver()
         self.responses = ResponseTimes()
-        self._at_stake = at_stake
-        #: The argument of each open `urging` block.
-        self._urgent_ttls: list[float] = []
-        #: Until when the cluster keeps the place of an absent waiter, on `native.monotonic()`.
-        self._place_until = 0.0
+        self.urgency = Urgency(at_stake)
         self._next = 0
         self._current: Link | None = None
         self._left: list[Link] = []
@@ -120,6 +116,8 @@ class Links:
         self._reported: set[str] = set()
         #: When an outage was last logged, on `native.monotonic()`.
         self._outage_logged_at: float | None = None
+        #: The link and its count of reads at the latest warning about a silent member.
+        self._silence_logged: tuple[Link, int] | None = None
         self.is_closed = False
         #: The process that opened the session.
         self.process = process()
@@ -212,19 +210,9 @@ class Links:
         link.leave("its credential was replaced")
         return True
 
-    def hurry(self) -> None:
-        """Shortens the pauses between reconnects while an absent waiter can keep its place."""
-        self._place_until = native.monotonic() + PLACE_SECONDS
-
-    @contextlib.contextmanager
-    def urging(self, ttl: float) -> Iterator[None]:
-        """Shortens the pauses between reconnects, as a held grant with this ttl does. The timeout of
-        a connection stays, because the block can outlast the ttl by any time."""
-        self._urgent_ttls.append(ttl)
-        try:
-            yield
-        finally:
-            self._urgent_ttls.remove(ttl)
+    def suspect(self, link: Link) -> None:
+        """Tries other connections until `link` answers the ping that it has just sent."""
+        self._start("escape", lambda: self._escape(link, PONG_HEAD_START_SECONDS))
 
     def unreachable(self) -> str:
         """An error message with each failed endpoint and its cause. Thread-safe."""
@@ -259,7 +247,7 @@ class Links:
 
     async def _seek(self) -> None:
         # Wait first: thousands of sessions may have lost the same member at this moment.
-        stake = self._at_stake()
+        stake = self.urgency.at_stake()
         await timers.sleep(
             random.uniform(0.0, SPREAD_SECONDS if stake is None else min(SPREAD_SECONDS, stake / 8))
         )
@@ -271,10 +259,8 @@ class Links:
             tries += 1
             if tries >= OUTAGE_ROUNDS or not self.has_connected:
                 self._log_outage()
-            ttls = [ttl for ttl in (self._at_stake(), *self._urgent_ttls) if ttl is not None]
-            seconds = pause(tries, min(ttls, default=None))
-            is_urgent = native.monotonic() < self._place_until
-            await timers.sleep(waiter_pause(seconds) if is_urgent else seconds)
+            seconds = pause(tries, self.urgency.shortest_ttl())
+            await timers.sleep(waiter_pause(seconds) if self.urgency.is_place_kept() else seconds)
 
     # Otherwise a program with a wrong endpoint or CA would wait silently forever. Calls that do not
     # wait, and rejected calls, report the cause in their errors.
@@ -289,11 +275,15 @@ class Links:
     async def _round(self) -> bool:
         self._saw_not_ready = False
         await self._read_endpoints()
-        return await race(self._try_next, len(self.endpoints), self._at_stake() is not None)
+        is_urgent = self.urgency.at_stake() is not None or self.urgency.is_pressing()
+        return await race(self._try_next, len(self.endpoints), is_urgent, self.urgency.is_pressing)
 
+    # A dial that was cancelled must not use up the turn of its endpoint.
     def _prefer_next_address(self) -> None:
-        if self._visit.has_untried_address() and self._at in self.endpoints:
+        if self._at in self.endpoints:
             self._next = self.endpoints.index(self._at)
+            if not self._visit.has_untried_address():
+                self._next_endpoint()
 
     def _next_endpoint(self) -> str:
         address = self.endpoints[self._next]
@@ -316,7 +306,7 @@ class Links:
         return True
 
     def _connect_seconds(self) -> float:
-        stake = self._at_stake()
+        stake = self.urgency.at_stake()
         if stake is None:
             return CONNECT_SECONDS_MAX
         return min(CONNECT_SECONDS_MAX, max(stake / 6, 0.1))
@@ -338,34 +328,41 @@ class Links:
     # The next member may ask the session to move on, too.
     async def _move(self) -> None:
         while (link := self._current) and (after := link.away_after) is not None:
-            stake = self._at_stake()
+            stake = self.urgency.at_stake()
             await timers.sleep(after if stake is None else min(after, stake / 8))
             if not self.has_alternative() or not await self._replace_member(link):
                 return
 
     def _silent(self, link: Link) -> None:
-        self._start("escape", lambda: self._escape(link))
+        if self._silence_logged != (link, link.socket.reads):
+            self._silence_logged = (link, link.socket.reads)
+            _log.warning("the member at %s is silent: trying another connection", self._at)
+            self.urgency.hurry()
+        self._start("escape", lambda: self._escape(link, 0))
 
     # The waiters keep the link, and their places, until another opens: all members may be paused.
-    async def _escape(self, link: Link) -> None:
-        _log.warning("the member at %s is silent: trying another connection", self._at)
+    async def _escape(self, link: Link, after: float) -> None:
+        await timers.sleep(after)
         tries = 0
         while link is self._current and link.silence.is_silent():
-            if not await self._replace_member(link):
+            if not await self._replace_member(link, is_silent=True):
                 tries += 1
                 await timers.sleep(min(pause(tries, None), CONNECT_SECONDS_MAX))
 
-    async def _replace_member(self, link: Link) -> bool:
-        # A single endpoint, or a name with one address, may be a balancer.
-        may_return = link.addresses > 1 or (link.addresses == 1 and link.silence.is_silent())
+    async def _replace_member(self, link: Link, *, is_silent: bool = False) -> bool:
+        # Any endpoint may be a balancer, which sends the next connection to another member.
+        may_return = link.addresses > 1 or is_silent
         left = self._at if self.has_alternative() and not may_return else None
         self._prefer_next_address()
 
         async def attempt() -> bool:
             address = self._next_endpoint()
-            return address != left and await self._replace(link, address)
+            return address != left and await self._replace(link, address, is_silent=is_silent)
 
-        return await race(attempt, len(self.endpoints), is_urgent=True)
+        def may_repeat() -> bool:
+            return is_silent and link.silence.is_silent() and self.urgency.is_pressing()
+
+        return await race(attempt, len(self.endpoints), True, may_repeat)
 
     async def _follow_endpoints(self) -> None:
         while not self.closed:
@@ -396,18 +393,22 @@ class Links:
                 warn_once(f"the new token is not in use yet: {address} ({self.causes[address]})")
 
     # Unlike `_round`, keeps using `link` until another is open. False if `address` has failed.
-    async def _replace(self, link: Link, address: str) -> bool:
+    async def _replace(self, link: Link, address: str, *, is_silent: bool = False) -> bool:
         try:
             other, followed = await self._open(address, CONNECT_SECONDS_MAX)
         except Exception as error:
             self.causes[address] = tls.cause(error)
             return False
-        if self.closed or (link is not self._current and not followed):
+        has_recovered = is_silent and not link.silence.is_silent()
+        if self.closed or ((link is not self._current or has_recovered) and not followed):
             await other.close()
         else:
             self._left = [one for one in self._left if one.is_open()] + [link]
             self._use(other, address, followed)
-            link.leave("the session has moved to another connection")
+            if is_silent:
+                link.abandon("its member is silent")
+            else:
+                link.leave("the session has moved to another connection")
         return True
 
     # The link, and whether it leads to a successor of the session's cluster.
@@ -456,5 +457,7 @@ class Links:
         if link is self._current and not self.closed:
             self._current = None
             self._left = [one for one in self._left if one.is_open()] + [link]
+            if escape := self._tasks.get("escape"):
+                escape.cancel()  # Its dials would add to those of the reconnect.
             self._prefer_next_address()
             self._seek_soon()

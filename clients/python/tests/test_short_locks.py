@@ -16,7 +16,7 @@ from unittest import mock
 import pytest
 from forked import forked
 from member import Member
-from rig import until
+from rig import eventually, until
 from server import HERE, Server, ServerTest, run_program
 from short_path import at_point, interrupt, warm
 
@@ -254,11 +254,15 @@ class Balancer(unittest.IsolatedAsyncioTestCase):
         self.member.welcome["cluster"] = "b"
         self.assertFalse(await asyncio.to_thread(warm, self.session))
 
-    async def test_waiter_leaves_a_silent_connection(self) -> None:
+    async def test_waiter_leaves_a_connection_that_falls_silent(self) -> None:
         await asyncio.to_thread(until, "a pooled connection", lambda: warm(self.session))
+        self.enterContext(mock.patch("tenure.silence.INTERVAL_SECONDS_MAX", 1))
         hold = asyncio.create_task(asyncio.to_thread(self.session.hold, "a", ttl=300))
-        self.enterContext(mock.patch("tenure.sync.connection.PING_INTERVAL_SECONDS", 1))
         first = await self.member.asked("acquire")
+        with mock.patch.object(
+            first.connection, "process_event", wraps=first.connection.process_event
+        ) as first_ping:
+            await eventually(lambda: first_ping.called)
         first.connection.transport.pause_reading()
         retry = await self.member.asked("acquire")
         self.assertIsNot(retry.connection, first.connection)

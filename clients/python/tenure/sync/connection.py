@@ -127,7 +127,8 @@ class Connection:
         is_acquire = verb == "acquire"
         link, reply = self.link, self.link.listen(frame)
         # Seconds since the latest ping was due. A pause of this process counts as only one.
-        quiet = 0.0
+        quiet = 0
+        interval = int(link.silence.intervals.get(frame, PING_INTERVAL_SECONDS))
         try:
             with contextlib.suppress(*FAILURES):
                 while self._is_in_cluster() and quiet < LISTEN_SECONDS_MAX:
@@ -144,7 +145,7 @@ class Connection:
                         if is_acquire:
                             break
                         link.retry(frame)
-                    quiet = -PING_INTERVAL_SECONDS if await self._await_data(reply) else quiet + 1
+                    quiet = -interval if await self._await_data(reply) else quiet + 1
         finally:
             self.close()
             link.end_relay(frame)
