@@ -122,11 +122,13 @@ def _retrieve(task: asyncio.Task[None]) -> None:
 # SIGTERM must end a forked child at once, as `multiprocessing.Process.terminate` expects. Python
 # discards signals that arrive before the child's fork hooks have run, so block SIGTERM until then.
 def _before_fork() -> None:
-    _mask.before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    # A stack, because a signal handler can fork while this fork waits in `parking.py`.
+    masks = vars(_mask).setdefault("before", [])
+    masks.append(signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM]))
 
 
 def _after_in_parent() -> None:
-    signal.pthread_sigmask(signal.SIG_SETMASK, _mask.before)
+    signal.pthread_sigmask(signal.SIG_SETMASK, _mask.before.pop())
 
 
 def _after_in_child() -> None:
@@ -134,7 +136,7 @@ def _after_in_child() -> None:
     stop_threads = None
     _open.clear()
     _restore()
-    signal.pthread_sigmask(signal.SIG_SETMASK, _mask.before)
+    signal.pthread_sigmask(signal.SIG_SETMASK, _mask.before.pop())
 
 
 register_at_fork(

@@ -32,6 +32,15 @@ warnings.simplefilter("ignore")
 with tenure.sync.open().hold("slow-hook", ttl=3) as guard:
     os.fork() or os._exit(0)
 """
+NESTED = """
+import os, signal
+forks = [lambda: os.fork() or os._exit(0)]
+# Like a signal handler, it forks while the client's hooks are preparing another fork.
+os.register_at_fork(before=lambda: forks and forks.pop()())
+import tenure
+os.fork() or os._exit(0)
+print(signal.pthread_sigmask(signal.SIG_BLOCK, ()))
+"""
 
 pytestmark = pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
 
@@ -72,6 +81,11 @@ def test_connection_imports_nothing(secured: dict[str, str]) -> None:
 @overlap()
 def test_slow_fork_costs_no_lease(secured: dict[str, str]) -> None:
     assert run_program("-c", SLOW_HOOK, **secured) == (0, "")
+
+
+@overlap()
+def test_nested_fork_leaves_sigterm_unblocked() -> None:
+    assert run_program("-c", NESTED) == (0, "set()\n")
 
 
 def test_forks_beside_a_hung_lookup_cost_no_lease(
