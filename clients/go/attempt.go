@@ -37,6 +37,9 @@ type request struct {
 	// isConfirmation marks the request that confirms a grant.
 	isConfirmation bool
 
+	// isRepeated marks an acquire that has been sent again for lack of a heartbeat; see monitor.
+	isRepeated bool
+
 	// sendsDate adds the wall clock to the body or the query of each attempt.
 	sendsDate bool
 
@@ -66,6 +69,7 @@ type attempt struct {
 	notAfter   clock.Instant // the attempt can have no effect after this
 	lifetime   time.Duration // how long after its arrival a command can take effect; 0 for an acquire
 	delayMax   time.Duration // how long the member may delay it
+	monitor    *monitor      // set for an acquire, once its member is verified
 	data       json.RawMessage
 	reply      reply // data, decoded, if the request is a command
 	err        error
@@ -88,17 +92,19 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		ctx = waiting
 		probe = time.AfterFunc(probeAfter, func() { cluster.probe(a.member) })
 		defer probe.Stop()
-		monitor := time.AfterFunc(pingInterval/2, func() { cluster.monitor(waiting, a.member) })
-		defer monitor.Stop()
+		a.monitor = newMonitor(waiting, cancel, cluster, a, r)
+		defer a.monitor.timer.Stop()
 		defer func() { a.notAfter = clock.Now() + acquireMargin }()
 	}
 	prepare := func(out *httpRequest) error {
 		if probe != nil {
 			probe.Reset(probeAfter)
+			a.monitor.expect()
 		}
 		return a.prepare(cluster, r, out)
 	}
-	err = a.member.exchange(ctx, httpRequest{clusterID: id, path: r.path, body: r.body, need: a.need, prepare: prepare}, &a.data)
+	out := httpRequest{clusterID: id, path: r.path, body: r.body, need: a.need, monitor: a.monitor, prepare: prepare}
+	err = a.member.exchange(ctx, out, &a.data)
 	switch {
 	case !cluster.hasID(id):
 		return errSuperseded

@@ -259,7 +259,14 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 		c.newest, c.nextAt = nil, clock.Now()
 		return
 	}
-	if a.err == errOvertaken {
+	if a.monitor != nil && a.monitor.hasHeard() {
+		c.isRepeated = false
+	}
+	if a.err == errNoHeartbeat {
+		c.isRepeated = true
+		a.member.pool.Suspect()
+	}
+	if a.err == errOvertaken || a.err == errNoHeartbeat {
 		c.newest, c.nextAt = nil, clock.Now()
 		return
 	}

@@ -21,12 +21,13 @@ const (
 	messageMax   = 200 // bytes of an error's message in a report
 
 	// The first cluster version with each feature.
-	cooldownsVersion = 3
-	reportsVersion   = 6
-	schedulesVersion = 10 // also standbys, and the outcomes for timeouts
-	directVersion    = 11
-	plansVersion     = 12 // also the reasons in reports
-	newestVersion    = plansVersion
+	cooldownsVersion  = 3
+	heartbeatsVersion = 5 // some members with version 4 send them too
+	reportsVersion    = 6
+	schedulesVersion  = 10 // also standbys, and the outcomes for timeouts
+	directVersion     = 11
+	plansVersion      = 12 // also the reasons in reports
+	newestVersion     = plansVersion
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
@@ -70,8 +71,12 @@ const (
 	hedgeDelayMax = 2 * time.Second
 	// The longest hedge delay in a slow cluster, for a confirmation or a call without a ttl.
 	slowHedgeDelayDefault = 5 * time.Second
-	// How often the member writes to the response of a waiting acquire, so that no proxy closes it.
-	heartbeatInterval = 10 * time.Second
+	// The member writes to the response of a waiting acquire once a ttl, within these limits. The
+	// maximum keeps a proxy from closing the request.
+	heartbeatIntervalMin = time.Second
+	heartbeatIntervalMax = 10 * time.Second
+	// A heartbeat is overdue this long after its interval.
+	heartbeatSlack = 250 * time.Millisecond
 	// How long a watch waits for its stream to begin. Each silent stream of a member doubles it.
 	streamStartTimeout = 2 * time.Second
 	// A watch ends after this many streams in a row were silent although their member responds. The

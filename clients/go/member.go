@@ -47,6 +47,7 @@ type httpRequest struct {
 	body      *command // nil for a GET
 	need      transport.Need
 	delayMax  time.Duration // how long the member may delay an extend
+	monitor   *monitor      // set for an acquire
 
 	// prepare is optional. It is called once, when the request has a connection, and can still change
 	// the request. After an error, nothing is sent.
@@ -104,7 +105,7 @@ func (m *member) open(ctx context.Context, r httpRequest, used *identity) (io.Re
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
-		return heardBody{response.Body, &m.liveness}, nil
+		return heardBody{response.Body, &m.liveness, r.monitor}, nil
 	}
 	if response.StatusCode == http.StatusNoContent && hasEmptyReply(r.path) {
 		m.hear()
@@ -194,8 +195,8 @@ func (m *member) newRequest(ctx context.Context, r *httpRequest, token string) (
 		// The pool reconnects unnoticed, and another cluster may have taken over the address.
 		header.Set("Tenure-Cluster", r.clusterID)
 	}
-	if r.path == pathAcquire {
-		header.Set("Tenure-Heartbeat", fmt.Sprint(heartbeatInterval.Milliseconds()))
+	if r.monitor != nil {
+		header.Set("Tenure-Heartbeat", fmt.Sprint(r.monitor.interval.Milliseconds()))
 	}
 	if r.delayMax > 0 {
 		header.Set("Tenure-Patience-Ms", fmt.Sprint(r.delayMax.Milliseconds()))

@@ -20,7 +20,9 @@ var errNoResponse = errors.New("no response in time")
 type liveness struct {
 	heardAt atomic.Int64 // the clock.Instant of the last data; a proxy's own errors do not count
 	waits   sync.Map     // the *dial.Remote of each acquire and watch, by its *context.CancelCauseFunc
-	probes  sync.Map     // has the timeout of each running probe as a key
+
+	isProbed   atomic.Bool   // a probe runs
+	quietUntil clock.Instant // when the log may report a silence again; needs the cluster's mutex
 }
 
 func (l *liveness) hear() { l.heardAt.Store(int64(clock.Now())) }
@@ -42,44 +44,33 @@ func (l *liveness) whileAlive(ctx context.Context) (context.Context, context.Can
 type heardBody struct {
 	io.ReadCloser
 	liveness *liveness
+	monitor  *monitor // nil, except for an acquire
 }
 
 func (b heardBody) Read(buffer []byte) (int, error) {
 	n, err := b.ReadCloser.Read(buffer)
 	if n > 0 {
 		b.liveness.hear()
+		if b.monitor != nil {
+			b.monitor.hear()
+		}
 	}
 	return n, err
 }
 
 // probe checks in the background that m still responds, after a request has got no response.
-func (c *cluster) probe(m *member) { c.probeIfQuiet(m, probeAfter/2, probeTimeout) }
-
-// monitor probes m now and then, until ctx ends. Heartbeats make these probes unnecessary.
-func (c *cluster) monitor(ctx context.Context, m *member) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pingInterval / 4):
-			c.probeIfQuiet(m, pingInterval*3/4, pingTimeout)
-		}
-	}
-}
-
-func (c *cluster) probeIfQuiet(m *member, quiet, timeout time.Duration) {
+func (c *cluster) probe(m *member) {
 	began := clock.Now()
-	if m.isHeardSince(began-quiet) || c.checkIsolation(m, "") != nil {
+	if m.isHeardSince(began-probeAfter/2) || c.checkIsolation(m, "") != nil {
 		return
 	}
-	if _, isRunning := m.probes.LoadOrStore(timeout, nil); isRunning {
+	if m.isProbed.Swap(true) {
 		return
 	}
 	go func() {
-		defer m.probes.Delete(timeout)
+		defer m.isProbed.Store(false)
 		var remote dial.Remote
-		// A distant or slow cluster gets more time.
-		limit := max(timeout, min(3*c.responses.usual(), pingTimeout))
+		limit := c.silenceLimit()
 		ctx, cancel := clock.WithRunningTimeout(remote.Track(c.ctx), limit, errNoResponse)
 		defer cancel()
 		var err error
@@ -93,12 +84,27 @@ func (c *cluster) probeIfQuiet(m *member, quiet, timeout time.Duration) {
 	}()
 }
 
+// silenceLimit returns how long a sign of life may be overdue. A distant or slow cluster gets more time.
+func (c *cluster) silenceLimit() time.Duration {
+	return max(probeTimeout, min(3*c.responses.usual(), pingTimeout))
+}
+
+// avoidSilent is avoid with a warning.
+func (c *cluster) avoidSilent(m *member, address string, err error) {
+	wasVerified := c.avoid(m, address)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// Behind one address, m responds again while its other waiters have yet to notice the silence.
+	if now := clock.Now(); wasVerified && now >= m.quietUntil {
+		m.quietUntil = now + heartbeatIntervalMax
+		go c.log.Warn("tenure: a member is silent; trying the next endpoint", "endpoint", m.url, "error", err)
+	}
+}
+
 // leave moves all calls away from a silent member. A waiter keeps its place, because its next
 // attempt has the same instance and seq.
 func (c *cluster) leave(m *member, address string, err error) {
-	if c.avoid(m, address) {
-		go c.log.Warn("tenure: a member is silent; trying the next endpoint", "endpoint", m.url, "error", err)
-	}
+	c.avoidSilent(m, address, err)
 	for cancel := range m.waits.Range {
 		(*cancel.(*context.CancelCauseFunc))(errNoResponse)
 	}
