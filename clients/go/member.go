@@ -2,9 +2,7 @@ package tenure
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,13 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"tenure/internal/clock"
 	"tenure/internal/dial"
-	"tenure/internal/refresh"
 	"tenure/internal/transport"
 )
 
@@ -73,28 +69,6 @@ func newMember(lifetime context.Context, endpoint *url.URL, source identitySourc
 	}, isHolder)
 	m.dialer.OnLeave = m.leaveAddress
 	return m
-}
-
-func (m *member) connect(ctx context.Context, endpoint *url.URL) (net.Conn, error) {
-	if !usesTLS(endpoint) {
-		return m.dialer.Dial(ctx, "tcp", endpoint.Host)
-	}
-	current := m.source.tls(refresh.Timeout)
-	config := current.Clone()
-	config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
-	ctx, cancel := clock.WithRunningTimeout(ctx, connectTimeout, os.ErrDeadlineExceeded)
-	defer cancel()
-	plain, err := m.dialer.Dial(ctx, "tcp", endpoint.Host)
-	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
-	}
-	secured := tls.Client(plain, config)
-	if err := secured.HandshakeContext(ctx); err != nil {
-		m.dialer.Avoid(dial.AddressOf(plain))
-		plain.Close()
-		return nil, fmt.Errorf("TLS handshake: %w", cmp.Or(context.Cause(ctx), err))
-	}
-	return securedConn{secured, current}, nil
 }
 
 // open sends a request, and returns the body of a successful response. The error is an *Error only

@@ -4,6 +4,9 @@
 // the handshakes then use up the processor, and extends fail. This pool dials only a few connections
 // at a time, and a waiting request takes the first that is free. It has no limit on open
 // connections, because waiting acquires would then block the releases that they wait for.
+//
+// A balancer can send one dial to a dead member, and the next to a live one. So the pool dials again
+// while an urgent request waits, and the first connection serves it.
 package transport
 
 import (
@@ -19,7 +22,13 @@ import (
 	"tenure/internal/clock"
 )
 
-const dialsMax = 4
+const (
+	dialsMax = 4
+	// How long an urgent request waits for the newest dial before the pool starts another.
+	redialAfter = 500 * time.Millisecond
+	// How long after a failure HasFailed is true.
+	failureKept = 10 * time.Second
+)
 
 // Priority orders the requests that wait for a connection. The lowest value goes first.
 type Priority int
@@ -43,15 +52,18 @@ type Need struct {
 type Pool struct {
 	dial func(context.Context) (net.Conn, error) // must have a timeout
 
-	mu         sync.Mutex
-	idle       idleSet
-	queues     map[Need]*list.List // of *waiter, oldest first; no idle connection suits any of them
-	waiters    int                 // in all queues
-	arrivals   uint64              // the number of the newest waiter
-	dials      int                 // in progress; at most dialsMax, and above 0 if waiters is
-	servedAt   clock.Instant       // when a waiter last got a connection
-	isTrimming bool                // a call of trim is scheduled
-	isClosed   bool
+	mu          sync.Mutex
+	idle        idleSet
+	queues      map[Need]*list.List // of *waiter, oldest first; no idle connection suits any of them
+	waiters     int                 // in all queues
+	arrivals    uint64              // the number of the newest waiter
+	dials       int                 // in progress; at most dialsMax, and above 0 if waiters is
+	servedAt    clock.Instant       // when a waiter last got a connection
+	dialedAt    clock.Instant       // when the newest dial began
+	waryUntil   clock.Instant       // until when HasFailed is true
+	isRedialing bool                // scheduleRedial has set a timer
+	isTrimming  bool                // a call of trim is scheduled
+	isClosed    bool
 }
 
 type waiter struct {
@@ -80,6 +92,7 @@ func (p *Pool) Get(ctx context.Context, need Need) (*Conn, error) {
 	p.idle.closeStale(now)
 	w := p.enqueue(ctx, need)
 	p.startDial(w)
+	p.scheduleRedial(now)
 	p.mu.Unlock()
 	select {
 	case <-w.done:
@@ -103,9 +116,17 @@ func (p *Pool) ServedAt() clock.Instant {
 func (p *Pool) Suspect() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.waryUntil = clock.Now() + failureKept
 	for _, conn := range p.idle.conns {
 		conn.isSuspect = true
 	}
+}
+
+// HasFailed reports whether Suspect was called recently, so that a dial may reach a dead member.
+func (p *Pool) HasFailed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return clock.Now() < p.waryUntil
 }
 
 // CloseIdle closes the connections that carry no request.
@@ -196,14 +217,45 @@ func (p *Pool) scheduleTrim() {
 	})
 }
 
+func (p *Pool) scheduleRedial(now clock.Instant) {
+	if p.isRedialing || p.waiters == 0 {
+		return
+	}
+	delay := p.dialedAt + redialAfter - now
+	if delay <= 0 {
+		delay = redialAfter
+	}
+	p.isRedialing = true
+	time.AfterFunc(delay, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.isRedialing = false
+		now := clock.Now()
+		if w := p.urgentWaiter(now); w != nil && now >= p.dialedAt+redialAfter {
+			p.startDial(w)
+		}
+		p.scheduleRedial(now)
+	})
+}
+
+// urgentWaiter returns nil if no waiter is worth another dial. After a failure, each is: an acquire
+// must return while the cluster keeps its place.
+func (p *Pool) urgentWaiter(now clock.Instant) *waiter {
+	if heads := p.heads(); len(heads) > 0 && (heads[0].Priority <= Release || now < p.waryUntil) {
+		return heads[0]
+	}
+	return nil
+}
+
 // startDial starts a dial that outlives w, so that no handshake is wasted.
 func (p *Pool) startDial(w *waiter) {
 	if p.dials == dialsMax {
 		return
 	}
 	p.dials++
+	began := clock.Now()
+	p.dialedAt = began
 	go func() {
-		began := clock.Now()
 		socket, err := p.dial(context.WithoutCancel(w.ctx))
 		p.mu.Lock()
 		defer p.mu.Unlock()
