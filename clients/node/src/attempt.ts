@@ -6,6 +6,7 @@ import { TenureError, UnknownOutcomeError } from "./errors.js";
 import type { HedgeLimits } from "./hedge.js";
 import * as limits from "./limits.js";
 import type { Member, Message, Remote } from "./member.js";
+import { Monitor } from "./monitor.js";
 import { probe } from "./probe.js";
 import { Scope } from "./scope.js";
 import { type Command, fits } from "./wire.js";
@@ -28,6 +29,8 @@ export interface Request extends HedgeLimits {
   isKeepAlive?: boolean;
   /** Marks a part of a waiting call, which fails if every endpoint belongs to another cluster. */
   isWaiting?: boolean;
+  /** Marks an acquire that has been sent again for lack of a heartbeat; see `Monitor`. */
+  isRepeated?: boolean;
   /** Marks the acquire of a campaign. */
   standby?: boolean;
   /** Set for claims and acquires. The default holder is known only once a member has responded. */
@@ -72,6 +75,10 @@ export class Attempt {
   readonly ended: Promise<void>;
   /** The address to avoid if the attempt fails. */
   readonly remote: Remote = {};
+  /** Set for an acquire, once its member is verified. */
+  monitor: Monitor | undefined;
+  /** The attempt was closed for lack of a heartbeat, although its endpoint responds. */
+  isUnproven = false;
   /** Aborts the request and its pings. */
   readonly #scope = new Scope();
   #isClosed = false;
@@ -147,16 +154,14 @@ export class Attempt {
     const clusterId = await cluster.verify(this.member, signal, this.remote);
     if (!command && !read) return {};
     const path = command?.path;
+    using monitor = (this.monitor = this.#newMonitor());
     // A failed ping closes the request, but a claim must stay open for its response.
     using pings =
-      path === "/v1/claim"
+      path === "/v1/claim" || monitor
         ? undefined
         : timers.setInterval(() => void this.#ping(), limits.PING_INTERVAL);
     // An acquire has no timeout, because its lease may be taken.
-    using probeTimer =
-      path === "/v1/acquire"
-        ? timers.setTimeout(() => void this.#probe(), limits.PROBE_AFTER)
-        : undefined;
+    using probeTimer = monitor && timers.setTimeout(() => void monitor.probe(), limits.PROBE_AFTER);
     this.#isQueued = true;
     const response = await this.member
       .exchange<object>({
@@ -166,8 +171,10 @@ export class Attempt {
         priority: priorityOf(this.request),
         isLong: path === "/v1/acquire" && isWaiting,
         isKeepAlive,
+        heartbeats: monitor,
         compose: (socket) => {
           probeTimer?.refresh();
+          monitor?.start();
           return this.#compose(socket);
         },
       })
@@ -212,8 +219,19 @@ export class Attempt {
     return { ...body, deadline_ms: left };
   }
 
-  async #probe(): Promise<void> {
-    if (await probe(this.cluster, this.member)) this.#scope.abort();
+  #newMonitor(): Monitor | undefined {
+    const { cluster, member } = this;
+    const { command, deadline, waitEnd = Infinity, isRepeated } = this.request;
+    if (command?.path !== "/v1/acquire") return undefined;
+    const mayRepeat = !isRepeated && cluster.version >= limits.HEARTBEATS_VERSION;
+    // After a later repeat, the outcome of a timeout would be unknown.
+    const repeatUntil = mayRepeat ? Math.min(waitEnd, deadline) - limits.ACQUIRE_MARGIN : -Infinity;
+    const ttlMs = command.body.ttl_ms ?? limits.TTL_DEFAULT;
+    return new Monitor(cluster, member, ttlMs, repeatUntil, (verdict) => {
+      if (verdict === "silent") cluster.roster.reportSilence(member);
+      this.isUnproven = verdict === "unproven";
+      this.#scope.abort();
+    });
   }
 
   async #ping(): Promise<void> {

@@ -185,7 +185,10 @@ export class Call {
 
   #scheduleRetry(attempt: Attempt): void {
     this.#newest = undefined;
-    if (attempt.error instanceof OutdatedCredential) {
+    if (attempt.isUnproven) attempt.member.pool.noteFailure();
+    if (attempt.isUnproven || attempt.monitor?.hasHeard)
+      this.request = { ...this.request, isRepeated: attempt.isUnproven };
+    if (attempt.error instanceof OutdatedCredential || attempt.isUnproven) {
       this.#nextAt = now();
       return;
     }

@@ -8,6 +8,8 @@ export const DAY = 86_400_000;
 export const PERIOD_MAX = 366 * DAY;
 /** The first cluster version with the cooldowns that jobs need. */
 export const COOLDOWNS_VERSION = 3;
+/** The first cluster version in which every member sends heartbeats. */
+export const HEARTBEATS_VERSION = 5;
 /** The first cluster version that keeps the reports of jobs. */
 export const REPORTS_VERSION = 6;
 /** The first cluster version with schedules, standbys, and the outcomes for timeouts. */
@@ -82,8 +84,12 @@ export const BUFFER_MAX = 65_536;
 export const HEDGE_DELAY_MAX = 2_000;
 /** The longest hedge delay in a slow cluster, for a confirmation or a call without a ttl. */
 export const SLOW_HEDGE_DELAY_DEFAULT = 5_000;
-/** How often the member writes to the response of a waiting acquire, so that no proxy closes it. */
-export const HEARTBEAT_INTERVAL = 10_000;
+/** The member writes to the response of a waiting acquire once a ttl, within these limits. */
+export const HEARTBEAT_INTERVAL_MIN = 1_000;
+/** This keeps a proxy from closing the request. */
+export const HEARTBEAT_INTERVAL_MAX = 10_000;
+/** A heartbeat is overdue this long after its interval. */
+export const HEARTBEAT_SLACK = 250;
 /**
  * A watch ends after this many streams in a row were silent although their member responds. The
  * last one has 8 s to begin, and a member begins or rejects a stream within 5.5 s.

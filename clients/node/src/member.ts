@@ -7,7 +7,7 @@ import { ConnectionPool, type Demand } from "./connections.js";
 import type { TlsSource, TokenSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
 import { UnavailableError, errorFor, problemOf } from "./errors.js";
-import { HEARTBEAT_INTERVAL, RESPONSE_MAX, TOKEN_AGE_MAX } from "./limits.js";
+import { RESPONSE_MAX, TOKEN_AGE_MAX } from "./limits.js";
 import { type Schemas, decode, encode, hasEmptyResponse } from "./wire.js";
 
 export interface Endpoint {
@@ -40,12 +40,19 @@ export interface Message {
   delayMax?: number;
 }
 
+/** Asks for heartbeats in a response, and receives them. */
+export interface Heartbeats {
+  readonly intervalMs: number;
+  hear(): void;
+}
+
 interface HttpRequest extends Demand {
   /** Called just before the first byte is sent, so that the times in the message are current. */
   compose: (socket: net.Socket) => Message;
   /** A hello can outlive its callers, so it does not keep the process alive. */
   isHello?: boolean;
   clusterId?: string;
+  heartbeats?: Heartbeats;
   signal: Signal;
   remote: Remote;
 }
@@ -102,7 +109,7 @@ export class Member {
 
   async exchange<T>(request: HttpRequest): Promise<T> {
     const response = await this.open(request);
-    const text = await readText(response.body);
+    const text = await readText(response.body, request.heartbeats);
     if (hasEmptyResponse(response.path) && !text) return {} as T;
     const body = decodeFailure(text);
     // After a heartbeat, an error has status 200 too.
@@ -147,7 +154,7 @@ export class Member {
       signal.throwIfAborted();
       remote.token = this.#token?.latest;
       message = request.compose(connection.socket);
-      text = this.#format(message, request.clusterId, remote.token);
+      text = this.#format(message, remote.token, request);
     } catch (error) {
       connection.socket.destroy();
       throw error;
@@ -162,14 +169,18 @@ export class Member {
     };
   }
 
-  #format({ path, body, delayMax }: Message, clusterId?: string, token?: string): string {
+  #format(
+    { path, body, delayMax }: Message,
+    token: string | undefined,
+    { clusterId, heartbeats }: Partial<HttpRequest> = {},
+  ): string {
     const { host, port, prefix } = this.endpoint;
     const headers: Headers = {
       host: (host.includes(":") ? `[${host}]` : host) + (port === 80 ? "" : `:${port}`),
       "user-agent": "tenure-node",
     };
     if (body) headers["content-type"] = "application/json";
-    if (path === "/v1/acquire") headers["tenure-heartbeat"] = HEARTBEAT_INTERVAL;
+    if (heartbeats) headers["tenure-heartbeat"] = heartbeats.intervalMs;
     if (delayMax) headers["tenure-patience-ms"] = delayMax;
     if (token) headers.authorization = `Bearer ${token}`;
     // Another cluster may have taken over the address since the previous connection.
@@ -182,9 +193,10 @@ function decodeFailure(text: string): Partial<Schemas["ErrorBody"]> | null {
   return decode(text) as Partial<Schemas["ErrorBody"]> | null;
 }
 
-async function readText(body: AsyncIterable<string>): Promise<string> {
+async function readText(body: AsyncIterable<string>, heartbeats?: Heartbeats): Promise<string> {
   let text = "";
   for await (const chunk of body) {
+    heartbeats?.hear();
     text += chunk;
     if (text.length > RESPONSE_MAX) throw new Error("the response is larger than 16 MiB");
   }

@@ -16,6 +16,12 @@ export function probe(cluster: Cluster, member: Member): Promise<boolean> {
   return result;
 }
 
+/** How long a sign of life may be overdue. */
+export function silenceLimit(cluster: Cluster, { pool }: Member): number {
+  // A hello may need a new connection, which takes a distant client several round trips.
+  return cluster.responses.hedgeDelay({}, 0) + Math.min(pool.dialMs, CONNECT_TIMEOUT);
+}
+
 async function run(cluster: Cluster, member: Member): Promise<boolean> {
   const { pool } = member;
   const { heardAt } = pool;
@@ -24,9 +30,7 @@ async function run(cluster: Cluster, member: Member): Promise<boolean> {
   await sleepUntil(heardAt + PROBE_AFTER, scope.signal, { ref: false });
   if (pool.heardAt > heardAt) return false;
   const remote: Remote = {};
-  // The hello may need a new connection, which takes a distant client several round trips.
-  const timeout = cluster.responses.hedgeDelay({}, 0) + Math.min(pool.dialMs, CONNECT_TIMEOUT);
-  using timer = afterRunning(timeout, () => scope.abort());
+  using timer = afterRunning(silenceLimit(cluster, member), () => scope.abort());
   const start = now();
   await member.hello({ signal: scope.signal, remote, isBackground: true }).catch(() => {});
   // A host that refuses a new connection is not silent, and may still serve the open ones.

@@ -1,5 +1,6 @@
+import { now } from "./clock.js";
 import { warn } from "./errors.js";
-import { ENDPOINTS_AGE_MAX } from "./limits.js";
+import { ENDPOINTS_AGE_MAX, HEARTBEAT_INTERVAL_MAX } from "./limits.js";
 import type { Endpoint, Member } from "./member.js";
 import type { Refreshed } from "./refreshed.js";
 
@@ -25,6 +26,8 @@ export class Roster {
   #left: Member | undefined;
   /** Members whose silence a warning has reported, until they respond again. */
   readonly #silent = new WeakSet<Member>();
+  /** When a warning last reported the silence of each member. */
+  readonly #reportedAt = new WeakMap<Member, number>();
 
   constructor(private readonly source: MemberSource) {
     this.members = source.endpoints.map((endpoint) => this.#create(endpoint));
@@ -60,8 +63,11 @@ export class Roster {
   }
 
   reportSilence(member: Member): void {
-    if (this.#silent.has(member)) return;
+    // Behind one address, it responds again while its other waiters have yet to notice the silence.
+    const quietUntil = (this.#reportedAt.get(member) ?? -Infinity) + HEARTBEAT_INTERVAL_MAX;
+    if (this.#silent.has(member) || now() < quietUntil) return;
     this.#silent.add(member);
+    this.#reportedAt.set(member, now());
     const remedy = this.members.length > 1 ? "trying another member" : "connecting again";
     warn("TENURE_SILENT_MEMBER", `${member.endpoint.text} does not respond: ${remedy}`);
   }
