@@ -3,6 +3,10 @@
 // A handshake costs as much as many requests. So only a few dials run at a time, and a request takes
 // the first connection that is free. The connections have no limit, because waiting acquires would
 // then block the releases that they wait for.
+//
+// A balancer can send one dial to a dead member, and the next to a live one. So the pool dials again
+// while an urgent request waits, and the first connection serves it. The kernel of a frozen member
+// still accepts connections, so a dial is complete only when the member has answered on it.
 
 import { type Signal, onAbort } from "./abort.js";
 import { now, timers } from "./clock.js";
@@ -10,8 +14,10 @@ import { Connection, type Owner } from "./connection.js";
 import type { Dialer } from "./dial.js";
 import {
   DIALS_MAX,
+  FAILURE_KEPT,
   IDLE_KEPT,
   IDLE_MAX,
+  REDIAL_AFTER,
   STALE_AFTER,
   STARTS_MAX,
   SURPLUS_TIMEOUT,
@@ -38,6 +44,7 @@ export interface Demand {
 
 interface Waiter {
   demand: Demand;
+  since: number;
   resolve: (connection: Connection) => void;
   reject: (error: unknown) => void;
 }
@@ -55,6 +62,12 @@ export class ConnectionPool implements Owner {
   readonly #queues = PRIORITIES.map(() => new Set<Waiter>());
   /** The dials in progress: at most `DIALS_MAX`. */
   #dials = 0;
+  /** When the newest dial began. */
+  #dialedAt = -Infinity;
+  /** Set while the pool waits to dial again. */
+  #redial: NodeJS.Timeout | undefined;
+  /** Until when a dial may reach a dead member. */
+  #waryUntil = -Infinity;
   /** A connection is suspect if it has been idle since this failure. */
   #failedAt = -Infinity;
   /** When the member last responded that it is overloaded. */
@@ -69,6 +82,8 @@ export class ConnectionPool implements Owner {
     private readonly dial: Dialer["dial"],
     /** Whether the client holds a lease. */
     private readonly isHolding: () => boolean,
+    /** Replaces the TLS handshake as the member's answer. Throws if the member is silent. */
+    private readonly check?: (connection: Connection, signal: Signal) => Promise<void>,
   ) {}
 
   /** If `signal` aborts, a slow handshake continues, so that a later request can use it. */
@@ -81,7 +96,7 @@ export class ConnectionPool implements Owner {
       waiter.reject(new Error("no response in time"));
     });
     return await new Promise((resolve, reject) => {
-      waiter = { demand, resolve, reject };
+      waiter = { demand, since: now(), resolve, reject };
       queue.add(waiter);
       this.#dispatch();
     });
@@ -108,6 +123,7 @@ export class ConnectionPool implements Owner {
   /** Notes that a connection has failed or timed out, so the idle ones may be dead too. */
   noteFailure(): void {
     this.#failedAt = now();
+    this.#waryUntil = now() + FAILURE_KEPT;
   }
 
   /** Notes that the member may have no room for another connection. */
@@ -167,6 +183,21 @@ export class ConnectionPool implements Owner {
   #dialFor(queues: Set<Waiter>[]): void {
     const waiting = queues.reduce((sum, queue) => sum + queue.size, 0);
     while (this.#dials < Math.min(waiting, DIALS_MAX)) void this.#add();
+    if (waiting > 0 && this.#dials < DIALS_MAX) this.#dialAgain(queues);
+  }
+
+  #dialAgain(queues: Set<Waiter>[]): void {
+    // After a failure, an acquire is urgent too: it must return while the cluster keeps its place.
+    const isUrgent = queues
+      .slice(0, PRIORITIES.indexOf("release") + 1)
+      .some(({ size }) => size > 0);
+    if (!isUrgent && now() >= this.#waryUntil) return;
+    if (now() >= this.#dialedAt + REDIAL_AFTER) void this.#add();
+    const wake = (): void => {
+      this.#redial = undefined;
+      this.#dispatchLater();
+    };
+    this.#redial ??= timers.setTimeout(wake, this.#dialedAt + REDIAL_AFTER - now()).unref();
   }
 
   #choose({ priority, isLong, isKeepAlive }: Demand): Connection | undefined {
@@ -202,22 +233,38 @@ export class ConnectionPool implements Owner {
   async #add(): Promise<void> {
     const start = now();
     this.#dials += 1;
+    this.#dialedAt = start;
     try {
-      const { socket, secureContext } = await this.dial(this.#open.signal);
+      await this.#connect();
       this.dialMs = now() - start;
-      new Connection(socket, secureContext, this).rest();
     } catch (error) {
+      this.#waryUntil = now() + FAILURE_KEPT;
+      // A silent dial says nothing about the later dials of later requests.
+      const until = now() - start > REDIAL_AFTER ? start : Infinity;
       // While the member responds, the other requests can still get one of its connections.
-      this.#reject(error, this.heardAt > start ? 1 : Infinity);
+      this.#reject(error, this.heardAt > start ? 1 : Infinity, until);
     }
     this.#dials -= 1;
     this.#dispatch();
   }
 
-  /** Fails the least urgent requests. */
-  #reject(error: unknown, count = Infinity): void {
+  /** Adds an idle connection. */
+  async #connect({ mayCheck = true } = {}): Promise<void> {
+    const { socket, secureContext } = await this.dial(this.#open.signal);
+    const connection = new Connection(socket, secureContext, this);
+    // A check costs a round trip.
+    if (secureContext || !mayCheck || !this.check || now() >= this.#waryUntil)
+      return connection.rest();
+    await this.check(connection, this.#open);
+    // The peer is not silent. It may be a full member, which serves one request on a connection.
+    if (socket.destroyed) await this.#connect({ mayCheck: false });
+  }
+
+  /** Fails the least urgent of the requests that have arrived by `until`. */
+  #reject(error: unknown, count = Infinity, until = Infinity): void {
     for (const queue of this.#queues.toReversed()) {
       for (const waiter of queue) {
+        if (waiter.since > until) break;
         if (count-- === 0) return;
         queue.delete(waiter);
         waiter.reject(error);

@@ -59,6 +59,10 @@ export const IDLE_KEPT = 64;
 export const SURPLUS_TIMEOUT = 5_000;
 /** The most dials to one member at a time. */
 export const DIALS_MAX = 4;
+/** How long an urgent request waits for the newest dial before the pool starts another. */
+export const REDIAL_AFTER = 500;
+/** For this time after a failure, a dial may reach a dead member. */
+export const FAILURE_KEPT = 10_000;
 /**
  * The most waiting calls that get a connection in one turn of the event loop. A starved process
  * would otherwise make its turns ever longer, and an extend needs several of them.

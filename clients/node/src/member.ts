@@ -2,12 +2,14 @@ import type net from "node:net";
 import type { SecureContext } from "node:tls";
 import type { Signal } from "./abort.js";
 import { AddressChoice } from "./addresses.js";
-import { type Headers, type Response, formatRequest } from "./connection.js";
+import { afterRunning } from "./clock.js";
+import { type Connection, type Headers, type Response, formatRequest } from "./connection.js";
 import { ConnectionPool, type Demand } from "./connections.js";
 import type { TlsSource, TokenSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
 import { UnavailableError, errorFor, problemOf } from "./errors.js";
-import { RESPONSE_MAX, TOKEN_AGE_MAX } from "./limits.js";
+import { CONNECT_TIMEOUT, RESPONSE_MAX, TOKEN_AGE_MAX } from "./limits.js";
+import { Scope } from "./scope.js";
 import { type Schemas, decode, encode, hasEmptyResponse } from "./wire.js";
 
 export interface Endpoint {
@@ -78,11 +80,12 @@ export class Member {
   ) {
     this.#token = token;
     const dialer = new Dialer(endpoint.host, endpoint.port, this.addresses, tls);
-    this.pool = new ConnectionPool(async (signal) => {
+    const dial: Dialer["dial"] = async (signal) => {
       await token?.get();
       signal.throwIfAborted();
       return dialer.dial(signal);
-    }, isHolding);
+    };
+    this.pool = new ConnectionPool(dial, isHolding, (...args) => this.#check(...args));
   }
 
   /** Returns a successful response. */
@@ -141,6 +144,22 @@ export class Member {
     if (secureContext !== used.secureContext) this.pool.closeIdle();
     else if (token === used.token) return error;
     return new OutdatedCredential("the credential was replaced during the request");
+  }
+
+  /** Sends a hello on a new connection, which then is idle or closed. Throws only on silence. */
+  async #check(connection: Connection, signal: Signal): Promise<void> {
+    const address = connection.socket.remoteAddress;
+    using scope = new Scope(signal);
+    using timer = afterRunning(CONNECT_TIMEOUT, () => scope.abort());
+    try {
+      const hello = this.#format({ path: "/v1/hello" }, this.#token?.latest);
+      await readText((await connection.send(hello, scope)).body);
+    } catch {
+      connection.socket.destroy();
+      if (!scope.aborted) return;
+      if (address) this.addresses.avoid(address);
+      throw new Error(`no response within ${CONNECT_TIMEOUT} ms`);
+    }
   }
 
   async #send(request: HttpRequest): Promise<Response & { path: string; socket: net.Socket }> {
