@@ -33,6 +33,7 @@ type Client struct {
 	finishers    sync.WaitGroup // jobs with WithFinishWithin, until their end or cancellation
 	works        sync.WaitGroup // terms of Lead whose work runs, and calls of Do and of jobs
 	tasks        sync.WaitGroup // calls, leases and cleanups
+	overruns     sync.WaitGroup // leases whose work outlasts Close; only tasks add to it
 	chores       chores
 	warnedPools  sync.Map // names of pools whose size the log has reported
 	heldSlots    sync.Map // the grantID of each slot that a Lease has, until its release
@@ -107,9 +108,9 @@ func newClient(cluster *cluster) *Client {
 // for its own release. Stop the work under the leases first.
 //
 // Before that, Close cancels each job and the work of each [Client.Do] and [Election.Lead], and waits
-// up to 3 s for them. The leases of a job or work that still runs are not released, and end after
-// their ttl. That also applies to a work that calls Close itself. A job with [WithFinishWithin] first
-// gets that time to finish.
+// up to 3 s for them. If one still runs then, its leases count as lost, but the client extends them
+// until it returns, so that no successor overlaps it. That also applies to a work that calls Close
+// itself. A job with [WithFinishWithin] first gets that time to finish.
 func (c *Client) Close() error {
 	c.endWorks()
 	c.mu.Lock()
@@ -119,12 +120,24 @@ func (c *Client) Close() error {
 	c.tasks.Wait()
 	inTime := timer.Stop()
 	c.stopCleanup()
-	c.cluster.close()
+	c.closeCluster()
 	if !inTime {
 		cause := fmt.Errorf("no response within %v while closing; unreleased leases end after their ttl", c.timeout)
 		return &Error{Kind: ErrUnknown, cause: cause}
 	}
 	return nil
+}
+
+// closeCluster closes the connections, as soon as no overrun needs them.
+func (c *Client) closeCluster() {
+	if c.cluster.leases.Load() == 0 {
+		c.cluster.close()
+		return
+	}
+	go func() {
+		c.overruns.Wait()
+		c.cluster.close()
+	}()
 }
 
 // beginWork registers a term, a job or a call of Do with Close. It returns false if Close has

@@ -21,7 +21,7 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 		l.cancelDependents()
 		l.reportLoss()
 		if !l.awaitWork() {
-			go c.client.log.Warn("tenure: the work has not stopped; leaving its lease to expire", "lease", l.Name())
+			l.beginOverrun()
 			return
 		}
 		// An attempt that expired while we held the lease cannot have won a second grant.

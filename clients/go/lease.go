@@ -24,6 +24,8 @@ type Lease struct {
 	dependents sync.Map
 	// workEnded is set by supervise, and is closed when the work has returned.
 	workEnded atomic.Pointer[chan struct{}]
+	// overrunEnded is set if that work outlasts Close, and is closed when its grant needs no request.
+	overrunEnded atomic.Pointer[chan struct{}]
 	// isReported is set when the log has reported a loss or a revoke.
 	isReported atomic.Bool
 

@@ -28,6 +28,9 @@ func supervise(parent context.Context, leases ...*Lease) (_ context.Context, end
 		stop()
 		cancel(nil)
 		close(workEnded)
+		for _, lease := range leases {
+			lease.awaitOverrun()
+		}
 	}
 }
 

@@ -47,8 +47,8 @@ export class Cancellation extends Scope {
     const waitMs = CLOSE_WAIT + (this.keeper.claimant.terms.finishWithinMs ?? 0);
     warn(
       "TENURE_WORK_RUNNING",
-      `the work of "${grant.name}" still runs ${waitMs} ms after close(), so its lease is left ` +
-        "to expire: to wait longer, stop the work, and await its call before close()",
+      `the work of "${grant.name}" still runs ${waitMs} ms after close(), so its lease is ` +
+        "extended until it ends: to wait longer, stop the work, and await its call before close()",
     );
   }
 }

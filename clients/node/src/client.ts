@@ -260,8 +260,9 @@ export class Client implements AsyncDisposable {
    * unreleased lease ends after its ttl. Stop the work under `lock` and `lockAll` first.
    *
    * `close` itself cancels jobs and the callbacks of `withLock` and `lead`, and waits 3 s for them.
-   * If one still runs then, its lease is left to expire. Calls that `close` has ended reject only
-   * after it has returned, so an unhandled rejection cannot prevent a release.
+   * If one still runs then, its lease counts as lost, but the client extends it until the work
+   * ends, so that no successor overlaps it. Calls that `close` has ended reject only after it has
+   * returned, so an unhandled rejection cannot prevent a release.
    *
    * A running job with `finishWithinMs` is cancelled, and waited for, that much later.
    */

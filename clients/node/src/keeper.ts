@@ -12,6 +12,7 @@ import {
   warn,
 } from "./errors.js";
 import { BACKOFF_MIN, PAUSE_EVIDENCE } from "./limits.js";
+import { Overrun } from "./overrun.js";
 import { Releaser } from "./releaser.js";
 import { Scope } from "./scope.js";
 import type { Grant, Problem } from "./wire.js";
@@ -54,6 +55,8 @@ export class Keeper {
   #marker: Keeper | undefined;
   /** Set once the release or transfer has started, or is not needed. */
   #releaser: Releaser | undefined;
+  /** Set if the work under this lease has outlasted `close`. It replaces `#releaser`. */
+  #overrun: Overrun | undefined;
 
   constructor(
     readonly claimant: Claimant,
@@ -145,7 +148,8 @@ export class Keeper {
         new DOMException(`lease "${this.grant.name}" was released`, "AbortError"),
         handover,
       );
-    if (!this.#releaser) this.#letGo({});
+    if (this.#overrun) await this.#overrun.end();
+    else if (!this.#releaser) this.#letGo({});
     if (this.#reason instanceof LeaseLostError) throw this.#reason;
     await this.#result;
     if (this.#releaser?.cooldownError) throw this.#releaser.cooldownError;
@@ -181,6 +185,8 @@ export class Keeper {
     this.#reason = reason;
     this.endedAt = Math.min(now(), this.safeUntil);
     if (handover || this.releasesOnLoss) this.#letGo(handover ?? {});
+    else if (reason instanceof LeaseLostError && reason.why === "closed")
+      this.#overrun = new Overrun(this.claimant, this.#belief);
     this.scope.abort(reason);
   }
 

@@ -53,6 +53,8 @@ export class Session {
   /** Each aborts that many milliseconds after `closing`. */
   readonly #closings = new Map([[0, this.closing]]);
   readonly #tasks = new Set<Promise<unknown>>();
+  /** Tasks that need the connections after `close` has returned. */
+  readonly #overruns = new Set<Promise<void>>();
   readonly #generatedHolder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`;
   /** The result of `close`. */
   #closed: Promise<void> | undefined;
@@ -149,6 +151,12 @@ export class Session {
     return call.finally(() => this.#supervised.delete(call));
   }
 
+  /** Makes `close` leave the connections open until a task has ended. It must not reject. */
+  keepConnections(task: Promise<void>): Promise<void> {
+    this.#overruns.add(task);
+    return task;
+  }
+
   async read<T>(
     path: string | (() => string),
     signal: AbortSignal,
@@ -199,9 +207,10 @@ export class Session {
     this.open.abort(this.closing.signal.reason);
     using timer = this.cleanup.limit(Math.ceil(this.shutdownBudget.remainingMs));
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
-    // A work that ends later sends no release, whose retries could keep the process alive.
+    // Further retries of a release could keep the process alive.
     this.cleanup.abort(this.closing.signal.reason);
-    this.cluster.close();
+    if (this.#overruns.size === 0) this.cluster.close();
+    else void Promise.all(this.#overruns).then(() => this.cluster.close());
   }
 
   /**

@@ -30,13 +30,14 @@ describe("close", () => {
     await assert.rejects(call, { why: "closed" });
   });
 
-  test("a callback that awaits close leaves its lease to expire", async (other, namespace) => {
+  test("a callback that awaits close keeps its grant until it ends", async (other, namespace) => {
     const client = await connect(namespace.options);
-    await assert.rejects(
-      client.withLock("a", LONG, () => client.close()),
-      { why: "closed" },
-    );
-    assert((await other.get("a")).held);
+    const call = client.withLock("a", LONG, async ({ token }) => {
+      await client.close();
+      await other.check("a", token);
+    });
+    await assert.rejects(call, { why: "closed" });
+    assert.equal((await other.get("a")).held, undefined);
   });
 
   test("a callback's wait for another lock ends while its lease is held", async (client) => {

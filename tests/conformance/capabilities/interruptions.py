@@ -118,6 +118,17 @@ async def close_leaves_the_leases_of_slow_work_to_expire(trial: Trial) -> None:
         assert job.call.events == [{"cancelled": job.token}]
 
 
+@row("close", except_for=["rust", "python", "python-sync"])
+async def work_that_outlasts_a_close_keeps_its_grants(trial: Trial) -> None:
+    ttl_ms = 12_000
+    client = await trial.new_client(trial.home.endpoint)
+    jobs = await start_jobs(trial, client, ttl_ms=ttl_ms, linger_ms=ttl_ms + 5_000)
+    await client.do("close")
+    for job in jobs:
+        await expect_failure(trial, client, job)
+        assert await trial.home.why_ended(job.leases[0], job.token) == "released"
+
+
 @row("close", except_for=["rust", "python", "python-sync", "go", "node"])
 async def closed_client_extends_its_leases_until_their_work_ends(trial: Trial) -> None:
     ttl_ms = 12_000
