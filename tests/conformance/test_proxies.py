@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
-from rig import TENURE_BIN
+from rig import TENURE_BIN, Relay, eventually
 from rig.overlap import overlap, reporting
 
 from .client import LONG_TTL_MS, Client, start_client, success
@@ -49,11 +49,18 @@ class Route:
             self._variables["TENURE_CERT"] = str(site.tenure.certificate)
             self._variables["TENURE_KEY"] = str(site.tenure.key)
 
-    async def client(self, driver: Driver, starting: asyncio.Lock) -> Client:
-        endpoints = [self.gateway.endpoint]
+    async def client(self, driver: Driver, starting: asyncio.Lock, endpoint: str = "") -> Client:
+        endpoints = [endpoint or self.gateway.endpoint]
         started = start_client(driver.command, endpoints, self._log.append, **self._variables)
         async with starting:
             return await self._stack.enter_async_context(started)
+
+    async def relay(self) -> Relay:
+        """Records the requests to a proxy without TLS."""
+        relay = Relay()
+        self._stack.push_async_callback(relay.close)
+        await relay.route(self.gateway.endpoint.removeprefix("http://"))
+        return relay
 
     async def tenure(self, *words: str) -> asyncio.subprocess.Process:
         variables = {"TENURE_ENDPOINTS": self.gateway.endpoint} | self._variables
@@ -198,6 +205,33 @@ async def test_buffered_watch_fails(site: Site, driver: Driver, starting: asynci
         client = await route.client(driver, starting)
         failure = await watch_a_claim(site, client, f"buffering/{driver.name}")
         assert failure.get("error") == "unavailable" and "buffering" in failure["message"], failure
+
+
+@pytest.mark.exclusive  # On a busy machine, a probe can time out.
+@overlap()
+@pytest.mark.parametrize("driver", HTTP_CASES)
+async def test_waiter_without_heartbeats_repeats_its_acquire_once(
+    site: Site, driver: Driver, starting: asyncio.Lock
+) -> None:
+    async with through(site, "buffering") as route:
+        relay = await route.relay()
+        client = await route.client(driver, starting, relay.address)
+        name = (await site.occupy(f"buffering/{driver.name}/waiter"))["name"]
+        client.ask("acquire", name=name, ttl_ms=1_000)
+
+        def acquires() -> int:
+            sent = [b"".join(connection.sent) for connection in relay.connections]
+            return sum(requests.count(b"POST /v1/acquire") for requests in sent)
+
+        await site.await_waiters(name, 1)
+        rival = {"name": name, "holder": "rival", "timeout_ms": LONG_TTL_MS}
+        async with site.request("acquire", rival, {"Tenure-Heartbeat": "1000"}):
+            await eventually(lambda: acquires() > 1)
+            await site.await_age(name, (await site.held(name))["held_for_ms"] + 8_000)
+            waiters = (await site.ask(f"queue?name={name}"))["waiters"]
+        assert [waiter["holder"] for waiter in waiters] == ["a", "rival"]
+        assert acquires() == 2
+        assert not [line for line in client.logged if relay.address in line]
 
 
 @overlap()
