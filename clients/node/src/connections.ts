@@ -64,8 +64,8 @@ export class ConnectionPool implements Owner {
   #dials = 0;
   /** When the newest dial began. */
   #dialedAt = -Infinity;
-  /** Set while the pool waits to dial again. */
-  #redial: NodeJS.Timeout | undefined;
+  /** Whether a timer will dial again. */
+  #isRedialDue = false;
   /** Until when a dial may reach a dead member. */
   #waryUntil = -Infinity;
   /** A connection is suspect if it has been idle since this failure. */
@@ -85,6 +85,10 @@ export class ConnectionPool implements Owner {
     /** Replaces the TLS handshake as the member's answer. Throws if the member is silent. */
     private readonly check?: (connection: Connection, signal: Signal) => Promise<void>,
   ) {}
+
+  get isDialing(): boolean {
+    return this.#dials > 0;
+  }
 
   /** If `signal` aborts, a slow handshake continues, so that a later request can use it. */
   async take(demand: Demand, signal: Signal): Promise<Connection> {
@@ -193,11 +197,13 @@ export class ConnectionPool implements Owner {
       .some(({ size }) => size > 0);
     if (!isUrgent && now() >= this.#waryUntil) return;
     if (now() >= this.#dialedAt + REDIAL_AFTER) void this.#add();
+    if (this.#isRedialDue) return;
+    this.#isRedialDue = true;
     const wake = (): void => {
-      this.#redial = undefined;
+      this.#isRedialDue = false;
       this.#dispatchLater();
     };
-    this.#redial ??= timers.setTimeout(wake, this.#dialedAt + REDIAL_AFTER - now()).unref();
+    timers.setTimeout(wake, this.#dialedAt + REDIAL_AFTER - now()).unref();
   }
 
   #choose({ priority, isLong, isKeepAlive }: Demand): Connection | undefined {

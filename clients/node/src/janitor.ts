@@ -2,7 +2,14 @@ import type { Attempt } from "./attempt.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import { refusalOf } from "./errors.js";
-import { BACKOFF_MIN, CLEANUPS_MAX, HEDGE_DELAY_MAX, LISTENERS_MAX, LISTEN_MAX } from "./limits.js";
+import {
+  BACKOFF_MIN,
+  CLEANUPS_MAX,
+  CONNECT_TIMEOUT,
+  HEDGE_DELAY_MAX,
+  LISTENERS_MAX,
+  LISTEN_MAX,
+} from "./limits.js";
 import { Scope } from "./scope.js";
 
 /**
@@ -35,7 +42,7 @@ export class Janitor {
         } catch (error) {
           if (refusalOf(error)) break;
         }
-        if (!(await sleepUntil(now() + BACKOFF_MIN, this.cleanup, { ref: false }))) break;
+        if (!(await this.#pause())) break;
       }
       return undefined;
     } finally {
@@ -71,5 +78,17 @@ export class Janitor {
     }
     if (attempt.endedAt === undefined) attempt.close();
     await attempt.ended;
+  }
+
+  /**
+   * Waits between two calls, and returns false if the client has closed. The process must be able to
+   * end then. A dial keeps it alive, and can outlast its call and a probe.
+   */
+  async #pause(): Promise<boolean> {
+    const end = now() + 3 * CONNECT_TIMEOUT;
+    while (await sleepUntil(now() + BACKOFF_MIN, this.cleanup, { ref: false })) {
+      if (now() >= end || !this.cluster.members.some(({ pool }) => pool.isDialing)) return true;
+    }
+    return false;
   }
 }

@@ -22,7 +22,8 @@ describe("an unreachable cluster", () => {
     const client = open({ endpoints: `127.0.0.1:${port}` });
     context.after(() => client.close());
     void client.election("a").lead(() => {});
-    await until(() => hellos >= 5);
+    // After the first failure, each dial has a hello of its own.
+    await until(() => hellos >= 9);
     assert.equal(mock.callCount(), 1);
     const [message, options] = mock.calls[0]!.arguments;
     assert.deepEqual(options, { type: "TenureWarning", code: "TENURE_UNREACHABLE" });
@@ -30,7 +31,7 @@ describe("an unreachable cluster", () => {
 
     // A second call fails as often, within the same minute.
     void client.election("b").lead(() => {});
-    await until(() => hellos >= 10);
+    await until(() => hellos >= 19);
     assert.equal(mock.callCount(), 1);
     suspend(60_000);
     await until(() => mock.callCount() === 2);

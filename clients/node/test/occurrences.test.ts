@@ -57,11 +57,14 @@ describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
     assert(!(await client.onceFor("a", KEY, fail)).ran);
   });
 
-  test("a job that outlasts close sends no release", async (client, namespace) => {
+  test("a job that outlasts close releases, and does not count", async (client, namespace) => {
     await using closing = await connect(namespace.options);
     const job = closing.onceFor("a", KEY, () => closing.close());
     await assert.rejects(job, { why: "closed" });
-    for (const name of ["a", "a/for/k"]) assert((await client.get(name)).held);
+    for (const name of ["a", "a/for/k"]) {
+      const { held, cooldown } = await client.get(name);
+      assert(!held && !cooldown);
+    }
   });
 
   test("wrong options start no job", async (client) => {
