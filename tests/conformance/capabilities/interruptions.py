@@ -118,7 +118,7 @@ async def close_leaves_the_leases_of_slow_work_to_expire(trial: Trial) -> None:
         assert job.call.events == [{"cancelled": job.token}]
 
 
-@row("close", except_for=["rust", "python", "python-sync"])
+@row("close", except_for=["rust"])
 async def work_that_outlasts_a_close_keeps_its_grants(trial: Trial) -> None:
     ttl_ms = 12_000
     client = await trial.new_client(trial.home.endpoint)
