@@ -228,8 +228,23 @@ class FullMember(unittest.TestCase):
         until("a full member", lambda: warm(self.session, 2))
 
     def connect(self) -> Any:
-        with contextlib.suppress(tenure.Unavailable):
-            return self.enterContext(tenure.sync.connect(self.server.address))
+        with contextlib.suppress(tenure.Unavailable), contextlib.ExitStack() as stack:
+            session = stack.enter_context(tenure.sync.connect(self.server.address))
+            session.get("a")  # A full member welcomes the session, but serves no read.
+            self.enterContext(stack.pop_all())
+            return session
+
+    def test_lock_on_a_short_session_moves_to_the_link(self) -> None:
+        links = self.session._inner._channel.links
+        link, locks = links.settled(), self.session._runner.short_locks
+
+        def has_yielded() -> bool:
+            warm(self.session, 3)  # The newest connection is beyond the limit, and is used first.
+            self.session.claim("b").release()
+            return bool(locks.pool.is_yielding())
+
+        until("a rejected lock", has_yielded)
+        self.assertIs(links.settled(), link)
 
     def test_idle_and_waiting_connections_yield_to_other_sessions(self) -> None:
         waiter = self.threads.submit(self.session.hold, "a")

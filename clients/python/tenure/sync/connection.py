@@ -58,6 +58,8 @@ class Connection:
         self._received: list[bytes] = []
         #: Whether an exception may have dropped data on its way through TLS.
         self._is_torn = False
+        #: Whether the member has asked it to leave.
+        self._is_going = False
         #: The fragments of an incomplete message.
         self._partial = b""
 
@@ -82,6 +84,10 @@ class Connection:
         (hello,) = messages  # A second message would ask the session to leave.
         if hello["reply"]["welcome"]["cluster"] != link.welcome["cluster"]:
             raise ConnectionError("the address leads to another cluster")
+
+    async def is_sent_away(self) -> bool:
+        """Listens for a second. A full member welcomes a session, and then soon asks it to leave."""
+        return await self._await_data() and bool(list(self._messages()))
 
     def close(self) -> None:
         """Idempotent."""
@@ -121,7 +127,9 @@ class Connection:
             raise ValueError("not the expected reply")
         return dict(message["reply"])
 
-    async def relay(self, frame: int, verb: str, is_yielding: Callable[[], bool]) -> None:
+    async def relay(
+        self, frame: int, verb: str, is_yielding: Callable[[], bool], on_full: Callable[[], None]
+    ) -> None:
         """Passes messages to the link while that needs the reply to `frame`, and then closes.
         An acquire can leave earlier, because its retry keeps the place in the queue."""
         is_acquire = verb == "acquire"
@@ -133,7 +141,7 @@ class Connection:
             with contextlib.suppress(*FAILURES):
                 while self._is_in_cluster() and quiet < LISTEN_SECONDS_MAX:
                     for message in self._messages():
-                        link.take(message)
+                        self._pass_on(message, on_full)
                     must_move = is_acquire and (link.cause or is_yielding())
                     if reply.done() or (must_move and not self.is_readable(0)):
                         break
@@ -149,6 +157,18 @@ class Connection:
         finally:
             self.close()
             link.end_relay(frame)
+
+    def _pass_on(self, message: Fields, on_full: Callable[[], None]) -> None:
+        # This concerns only this connection. The link's member sends the link its own notice.
+        if "going" in message.get("push", {}):
+            self._is_going = True
+            return
+        reply = message.get("reply")
+        error = reply.get("error", {}) if isinstance(reply, dict) else {}
+        if self._is_going and error.get("code") == "overloaded":
+            error["retry_after_ms"] = 0  # The link can serve the call at once.
+            on_full()
+        self.link.take(message)
 
     # After a recovery, the responses of the previous cluster are not valid.
     def _is_in_cluster(self) -> bool:

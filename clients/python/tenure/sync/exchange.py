@@ -81,8 +81,11 @@ class Exchange:
         self._pool.pause_dials()  # Otherwise each long wait or error would cost a handshake.
 
         def resume() -> tuple[int, asyncio.Future[Reply]]:
-            relay = asyncio.create_task(connection.relay(frame, verb, self._pool.is_yielding))
-            relay.add_done_callback(lambda _: self._pool.discard(connection))
+            pool = self._pool
+            relay = asyncio.create_task(
+                connection.relay(frame, verb, pool.is_yielding, pool.give_way)
+            )
+            relay.add_done_callback(lambda _: pool.discard(connection))
             return connection.link.adopt(frame, verb, body | extra, connection.post, age / SECOND)
 
         not_after = self.sent_at + (extra.get("deadline_ms", 0) + NOT_AFTER_MARGIN_MS) * MS

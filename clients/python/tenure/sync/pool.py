@@ -4,7 +4,7 @@ A connection is used only while its link is the session's current one. So the po
 failover, and each change of the credentials or endpoints. A caller never waits for a connection.
 
 Other sessions need the member's connections more than the pool does. So the pool regularly
-*probes* whether the member would accept one more, and closes all its connections if not.
+*probes* whether the member would keep one more, and closes all its connections if not.
 """
 
 import asyncio
@@ -80,6 +80,10 @@ class Pool:
         """Makes the next calls use the link."""
         self._suspended_until = native.monotonic() + PAUSE_SECONDS
 
+    def give_way(self) -> None:
+        """Empties the pool for a while, because the member may be full."""
+        self._yields_until = native.monotonic() + YIELD_SECONDS
+
     def is_yielding(self) -> bool:
         """Whether the member may be full."""
         return native.monotonic() < self._yields_until
@@ -122,9 +126,11 @@ class Pool:
                     cleanup.pop_all()
                     self.connections.add(connection)
                     self.put(connection)
+                elif await connection.is_sent_away():
+                    raise ConnectionError("the member has no room")
         except Exception:  # The link still serves all calls, and reports its own failures.
             if link is self._links.settled():
-                self._yields_until = native.monotonic() + YIELD_SECONDS
+                self.give_way()
 
     def _link(self) -> Link | None:
         is_open = native.monotonic() >= max(self._suspended_until, self._yields_until)
