@@ -44,7 +44,7 @@ Modules:
     outcome    the exceptions, and what a response proves (pure)
     link       one WebSocket connection; `silence` notices that its member has stopped answering
     links      reconnects; `endpoints` has the addresses, and `race` tries them
-    urgency    what a slow reconnect would cost
+    urgency    what a slow reconnect would cost; `rest` spares members that are full
     version    follows the cluster version
     cluster    binds a session to one cluster (pure)
     tls, pem   certificates, bearer tokens and their files; `credentials` follows their changes

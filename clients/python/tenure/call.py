@@ -23,6 +23,7 @@ from .link import Link, Reply
 from .links import Links, pause, waiter_pause
 from .outcome import (
     EFFECTS,
+    STANDING,
     TenureError,
     Unavailable,
     Unknown,
@@ -134,14 +135,14 @@ class Call:
         """Sends the call until it has an outcome. Returns the response, and the send time of the
         successful attempt. `next_seq` supplies a new sequence number after the error `late`.
         """
-        self._links.urgency.grant_calls += self._concerns_grant
+        self._count(1)
         try:
             with CancelScope() as scope:
                 return await self._retry(scope, next_seq)
             assert self._late_success is not None, "only a late success cancels the scope"
             return self._late_success
         finally:
-            self._links.urgency.grant_calls -= self._concerns_grant
+            self._count(-1)
             for link, frame in self._overdue:
                 link.forget(frame)
             for attempt in self._unanswered:
@@ -157,6 +158,12 @@ class Call:
         if self._links.causes and not self._links.is_connected:
             return self._links.unreachable()
         return f"{self._last['code']}: {self._last['message']}" if self._last else None
+
+    def _count(self, change: int) -> None:
+        if self._concerns_grant:
+            self._links.urgency.grant_calls += change
+        if self.verb not in STANDING:
+            self._links.urgency.prompt_calls += change
 
     async def _retry(
         self, scope: CancelScope, next_seq: Callable[[], int] | None
@@ -174,7 +181,7 @@ class Call:
             if verdict is Verdict.DONE:
                 self._record(attempt)
                 return answer, attempt.sent_at
-            if self.verb == "acquire":
+            if self.verb == "acquire" and answer.get("code") != "overloaded":
                 self._links.urgency.hurry()
             if verdict in (Verdict.AGAIN, Verdict.DOUBT):
                 if answer["code"] == "late" and next_seq is not None:

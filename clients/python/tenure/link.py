@@ -107,6 +107,8 @@ class Link:
         #: The delay in seconds after which the session should use another member, if this one asked
         #: for that.
         self.away_after: float | None = None
+        #: The reason that the member has given for that.
+        self.away_reason = ""
         #: The member's answer to `hello`.
         self.welcome: dict[str, Any] = {}
         #: Whether the member accepts `patience_ms` in an extend. Older ones refuse the field.
@@ -383,6 +385,7 @@ class Link:
                 self._answer(self._last, {"error": push["unreadable"]})
             self.lose("a frame that the server could not read")
         elif "going" in push:
+            self.away_reason = push["going"].get("why", "")
             self.away_after = push["going"]["reconnect_after_ms"] / 1_000
             self._going(self)
 

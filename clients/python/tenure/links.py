@@ -24,6 +24,7 @@ from .mistakes import warn_once
 from .outcome import OtherCluster, Refused, TenureError, Unavailable
 from .race import race
 from .refresh import Refreshed
+from .rest import Rest
 from .urgency import Urgency
 from .version import ClusterVersion
 from .visit import Visit
@@ -102,6 +103,9 @@ class Links:
         self._resolver = Resolver()
         self.responses = ResponseTimes()
         self.urgency = Urgency(at_stake)
+        self._rest = Rest(self.urgency)
+        #: The latest link that its member has sent away. A member may repeat that request.
+        self._sent_away: Link | None = None
         self._next = 0
         self._current: Link | None = None
         self._left: list[Link] = []
@@ -251,6 +255,7 @@ class Links:
         await timers.sleep(
             random.uniform(0.0, SPREAD_SECONDS if stake is None else min(SPREAD_SECONDS, stake / 8))
         )
+        await self._rest.wait()
         tries = 0
         while not self.closed and not await self._round():
             for listener in list(self.rejection_listeners):
@@ -265,11 +270,14 @@ class Links:
     # Otherwise a program with a wrong endpoint or CA would wait silently forever. Calls that do not
     # wait, and rejected calls, report the cause in their errors.
     def _log_outage(self) -> None:
+        if self.rejection_listeners and self.rejection() is None:
+            self._warn_rarely(f"waiting for the cluster: {self.unreachable()}")
+
+    def _warn_rarely(self, message: str) -> None:
         now, last = native.monotonic(), self._outage_logged_at
-        is_due = last is None or now - last >= OUTAGE_LOG_SECONDS
-        if is_due and self.rejection_listeners and self.rejection() is None:
+        if last is None or now - last >= OUTAGE_LOG_SECONDS:
             self._outage_logged_at = now
-            _log.warning("waiting for the cluster: %s", self.unreachable())
+            _log.warning("%s", message)
 
     # Tries each endpoint once, starting after the last one.
     async def _round(self) -> bool:
@@ -322,7 +330,12 @@ class Links:
 
     # With a single address, stay: the member serves the session, or closes the link.
     def _going(self, link: Link) -> None:
-        if self.has_alternative() and link is self._current:
+        if link is not self._current:
+            return
+        is_first, self._sent_away = link is not self._sent_away, link
+        if is_first and self._rest.note_going(self._visit.age(), len(self.endpoints)):
+            self._warn_rarely(f"no member keeps this session: {self._at} ({link.away_reason})")
+        if self.has_alternative():
             self._start("move", self._move)
 
     # The next member may ask the session to move on, too.
@@ -330,6 +343,7 @@ class Links:
         while (link := self._current) and (after := link.away_after) is not None:
             stake = self.urgency.at_stake()
             await timers.sleep(after if stake is None else min(after, stake / 8))
+            await self._rest.wait()
             if not self.has_alternative() or not await self._replace_member(link):
                 return
 
@@ -457,7 +471,7 @@ class Links:
         if link is self._current and not self.closed:
             self._current = None
             self._left = [one for one in self._left if one.is_open()] + [link]
-            if escape := self._tasks.get("escape"):
-                escape.cancel()  # Its dials would add to those of the reconnect.
+            for purpose in self._tasks.keys() & {"escape", "move"}:
+                self._tasks[purpose].cancel()  # Its dials would add to those of the reconnect.
             self._prefer_next_address()
             self._seek_soon()

@@ -16,6 +16,8 @@ class Urgency:
         self.at_stake = at_stake
         #: The number of running calls that extend, confirm or end a grant.
         self.grant_calls = 0
+        #: The number of running calls that a member answers at once: all but waits and watches.
+        self.prompt_calls = 0
         #: The argument of each open `urging` block.
         self._urgent_ttls: list[float] = []
         #: Until when the cluster keeps the place of an absent waiter, on `native.monotonic()`.

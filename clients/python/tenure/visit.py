@@ -29,5 +29,9 @@ class Visit:
         """Whether the next link should go to the same endpoint."""
         return self.addresses > 1 and self._count() % self.addresses != 0
 
+    def age(self) -> float:
+        """The seconds since the latest link was opened."""
+        return native.monotonic() - self._since
+
     def _count(self) -> int:
-        return self._links if native.monotonic() < self._since + SETTLED_SECONDS else 1
+        return self._links if self.age() < SETTLED_SECONDS else 1

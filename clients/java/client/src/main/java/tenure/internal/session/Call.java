@@ -370,7 +370,11 @@ public final class Call {
     long max = verb == Verb.ACQUIRE ? WAITER_PAUSE_MS : pauseMax;
     long pause = problem.number("retry_after_ms", Backoff.pause(failures, max));
     boolean isUrgent = concernsGrant() || code.equals("stopping") || code.equals("draining");
+    long earlier = absentSince;
     retryAfter(Math.min(pause, isUrgent ? max : WAIT_MS_MAX));
+    if (isOverloaded) {
+      absentSince = earlier; // A rejected acquire has no new place to keep.
+    }
     if (isRejected || (!isOverloaded && !wasFree && session.links.hasAlternative())) {
       link.leave(Replies.describe(problem));
     }

@@ -65,6 +65,7 @@ final class Link implements WebSocket.Listener {
 
   private State state = State.OPENING;
   private JsonObject welcome = new JsonObject();
+  private long welcomedAt;
   private long lastId;
 
   /** The socket's count of reads at the last tick, and for how long it has not changed. */
@@ -117,6 +118,7 @@ final class Link implements WebSocket.Listener {
 
   void makeCurrent() {
     state = State.CURRENT;
+    welcomedAt = Clock.now();
     checkIdle(-1);
   }
 
@@ -319,7 +321,11 @@ final class Link implements WebSocket.Listener {
         watch.call().onEvents();
       }
     } else if (push.has("going")) {
-      goingAt = Clock.now() + push.object("going").number("reconnect_after_ms", 0);
+      JsonObject going = push.object("going");
+      if (goingAt >= Clock.NEVER && state == State.CURRENT) {
+        links.onGoing(this, Clock.now() - welcomedAt, going.optionalString("why"));
+      }
+      goingAt = Clock.now() + going.number("reconnect_after_ms", 0);
       links.review();
     } else if (push.has("unreadable")) {
       if (pending.size() == 1 && pending.containsKey(lastId)) {

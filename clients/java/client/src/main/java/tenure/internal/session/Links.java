@@ -50,6 +50,7 @@ final class Links {
   private final Loop loop;
   private final Settings settings;
   private final Rotation rotation = new Rotation();
+  private final Rest rest = new Rest();
 
   /** Every link with a socket: dials, the current one, and those that were left. */
   private final List<Link> open = new ArrayList<>();
@@ -152,8 +153,10 @@ final class Links {
   }
 
   /** Shortens the pause before the next round, for a call that has no link. */
-  void hurry(long pauseMax) {
-    pause.advanceTo(pausedAt + pauseMax);
+  void hurry(Call call) {
+    boolean isResting = failedRounds == 0 && Clock.now() < rest.until();
+    long due = isResting ? pausedAt : pausedAt + call.pauseMax();
+    pause.advanceTo(Math.max(due, rest.until(call)));
   }
 
   /** Plans a round if the current link needs a replacement. */
@@ -173,7 +176,8 @@ final class Links {
     // Thousands of clients may have lost the same member at this moment.
     long spread = ThreadLocalRandom.current().nextLong(Math.min(max, Backoff.FIRST_MS) + 1);
     long delay = failedRounds == 0 ? spread : Backoff.pause(failedRounds, max);
-    pause.at(Math.max(due, pausedAt + delay), this::seek);
+    long restUntil = session.restUntil(rest);
+    pause.at(Math.max(Math.max(due, restUntil), pausedAt + delay), this::seek);
   }
 
   private long replacementAt() {
@@ -260,6 +264,13 @@ final class Links {
     }
   }
 
+  /** The member of the current link has asked the client to move, for the first time. */
+  void onGoing(Link link, long age, @Nullable String reason) {
+    if (rest.noteGoing(age, settings.access().endpoints().size())) {
+      warnRarely("no member keeps this client: " + link.endpoint + " (" + reason + ")");
+    }
+  }
+
   void onLeft(Link link, String cause) {
     if (link.equals(current)) {
       current = null;
@@ -316,9 +327,15 @@ final class Links {
     }
     // Without this, a program with a wrong endpoint or CA would wait silently forever.
     boolean isLasting = cluster == null || failedRounds >= OUTAGE_ROUNDS;
-    if (isLasting && Clock.now() >= nextOutageLogAt && !session.waitingCalls().isEmpty()) {
+    if (isLasting && !session.waitingCalls().isEmpty()) {
+      warnRarely("waiting for the cluster: " + outage);
+    }
+  }
+
+  private void warnRarely(String message) {
+    if (Clock.now() >= nextOutageLogAt) {
       nextOutageLogAt = Clock.now() + OUTAGE_LOG_MS;
-      Log.warn("waiting for the cluster: " + outage);
+      Log.warn(message);
     }
   }
 

@@ -166,6 +166,11 @@ public final class Session {
     }
   }
 
+  /** When the rest ends for the most urgent call. */
+  long restUntil(Rest rest) {
+    return calls.stream().mapToLong(rest::until).min().orElse(rest.until());
+  }
+
   /** Whether waiting for a silent dial could cost a grant, or a waiter's place. */
   boolean isUrgent(long disconnectedAt) {
     return grantCalls > 0 || (acquires > 0 && Clock.now() - disconnectedAt < Call.PLACE_MS);
@@ -174,7 +179,7 @@ public final class Session {
   void enqueue(Call call) {
     outbox.add(call);
     if (!isConnected()) {
-      links.hurry(call.pauseMax());
+      links.hurry(call);
     }
   }
 
