@@ -41,6 +41,7 @@ fn comparison_writes_a_complete_report() {
         assert!(cells.all(|cell| cell.is_empty() || cell.parse::<f64>().is_ok()), "{csv}");
     }
     assert!(folder.read("commands.txt").contains(data["command"].as_str().unwrap()));
-    folder.run("plot data.json --article --out again.svg", 0);
+    assert!(!page.contains("Juju") && !page.contains("--article"), "only systems of this machine: {page}");
+    folder.run("plot data.json --out again.svg", 0);
     assert_eq!(folder.read("again.svg"), figure);
 }

@@ -73,8 +73,8 @@ def test_readme_scale_test(reader: Reader) -> None:
     reader.run(f"ulimit -n 1024\nPATH=/nonexistent {command}")
     assert "claims.svg" in (reader.folder / "comparison/index.html").read_text()
     figure = (reader.folder / "comparison/claims.svg").read_text()
-    for series in ("Tenure", "Juju 2.5.0", "Juju 2.5.1"):
-        assert series in figure
+    assert "Tenure" in figure
+    assert "Juju" not in figure, "a figure has only systems that ran on this machine"
 
 
 @pytest.mark.namespaces

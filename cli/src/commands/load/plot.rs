@@ -43,6 +43,7 @@ pub(crate) struct Plot {
     mark: Vec<(Duration, String)>,
     /// Add the claim times that the article "Lease Scale testing" quotes for Juju: those for 1,000
     /// leases, and all others up to the size of the largest run. That run needs at least 100 leases.
+    /// They are the slowest claims of a burst on other hardware, and not comparable with a mean.
     #[arg(long)]
     article: bool,
     /// Draw nothing, and print the numbers of claimed, extended, lost and failed calls as JSON.

@@ -28,7 +28,7 @@ impl Comparison {
         write_file(&folder.join("timeline.csv"), self.csv(|result| &result.report.timeline.samples)?)?;
         write_file(&folder.join("commands.txt"), self.commands())?;
         let runs: Vec<_> = self.systems.iter().map(|result| result.report.timeline.clone()).collect();
-        let figures = plot::figures(&runs, &Annotations { article: true, marks: Vec::new() });
+        let figures = plot::figures(&runs, &Annotations::default());
         plot::save(&figures, folder)?;
         write_file(&folder.join("index.html"), self.page(&figures))
     }
@@ -49,7 +49,7 @@ impl Comparison {
 
     fn commands(&self) -> String {
         let mut text = format!("# The whole comparison\n{}\n\n", self.command);
-        text += "# The figures, from the data in this folder\ntenure plot data.json --article --out .\n";
+        text += "# The figures, from the data in this folder\ntenure plot data.json --out .\n";
         for Measurement { system, commands, .. } in &self.systems {
             text += &format!("\n# Only {}\n{}\n", system.title(), self.run.command(&[*system]));
             text.extend(commands.iter().map(|command| format!("# It ran: {command}\n")));
