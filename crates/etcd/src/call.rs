@@ -13,9 +13,9 @@ use lease::batches::Command;
 use lease::{DEADLINE_DEFAULT, Namespace, Outcome, Refusal, Table, Ttl};
 use prost::Message;
 use replica::shares::{Resource, Slot};
-use replica::{Answer, GrantIdentity, Handle, Patience, Reading, Unavailable};
+use replica::{Answer, GrantIdentity, Handle, Patience, Reading, Receipt, Unavailable};
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::budget::Budget;
 use crate::error::Error;
@@ -28,6 +28,8 @@ use crate::wire::{HeaderResponse, ResponseHeader};
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(25);
+/// How long a decided command waits at least for this member to apply it.
+const APPLY_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// What all calls share.
 pub(crate) struct Port<S> {
@@ -69,7 +71,6 @@ pub(crate) struct Call<S: Service> {
 /// The table's decision on a command.
 pub(crate) struct Decision {
     pub(crate) outcome: Outcome,
-    pub(crate) at: Reading,
     /// A time before the leader stamped the command.
     pub(crate) sent: Instant,
 }
@@ -105,7 +106,8 @@ impl<S: Service> Call<S> {
         slot.transpose().map_err(|_| Error::TooManyRequests)
     }
 
-    /// The revision of the keyspace at this member.
+    /// The revision of the keyspace at this member. It is not the revision of a write: see
+    /// [`Call::revision_of`].
     pub(crate) fn revision(&self) -> i64 {
         self.handle().peek(|table, _| table.keyspace(self.namespace()).revision())
     }
@@ -184,9 +186,9 @@ impl<S: Service> Call<S> {
                 Ok(Answer::Decided { outcome: Outcome::Refused(Refusal::Retry | Refusal::Late), .. }) => {
                     (Error::Timeout, true)
                 }
-                Ok(Answer::Decided { outcome, at }) => return Ok(Decision { outcome, at, sent }),
-                Ok(Answer::NotYours { at, .. }) => {
-                    return Ok(Decision { outcome: Outcome::Refused(Refusal::Lost { end: None }), at, sent });
+                Ok(Answer::Decided { outcome, .. }) => return Ok(Decision { outcome, sent }),
+                Ok(Answer::NotYours { .. }) => {
+                    return Ok(Decision { outcome: Outcome::Refused(Refusal::Lost { end: None }), sent });
                 }
                 // A native client waits for the lease's name.
                 Ok(Answer::Queued { .. }) => (Error::LeaseExists, false),
@@ -203,6 +205,19 @@ impl<S: Service> Call<S> {
             }
             sleep(PAUSE).await;
         }
+    }
+
+    /// Until when a command that is decided now may wait for this member to apply it.
+    pub(crate) fn apply_deadline(&self) -> Instant {
+        self.deadline.max(Instant::now() + APPLY_TIMEOUT_MIN)
+    }
+
+    /// The keyspace's revision right after a claim or a release that took effect. The client's next
+    /// serializable read at this member sees that revision.
+    pub(crate) async fn revision_of(&self, receipt: Option<Receipt>) -> Result<i64, Error> {
+        // Any other error would tell the client that its command had no effect.
+        let revision = receipt.ok_or(Error::Timeout)?.revision();
+        timeout_at(self.apply_deadline(), revision).await.ok().flatten().ok_or(Error::Timeout)
     }
 
     /// The worst contact at which a watch or a wait stays open. Several clients never resume one.

@@ -103,6 +103,17 @@ impl Table {
 
     /// Applies a committed batch. `term` is the term of its log entry.
     pub fn apply_batch(&mut self, term: u64, batch: &Batch) -> BatchResult {
+        self.apply_batch_with(term, batch, |_, _, _| {})
+    }
+
+    /// Like [`Table::apply_batch`]. Shows `inspect` each command that runs, with its outcome and the
+    /// table right after it.
+    pub fn apply_batch_with(
+        &mut self,
+        term: u64,
+        batch: &Batch,
+        mut inspect: impl FnMut(&Command, &Outcome, &Table),
+    ) -> BatchResult {
         if batch.term != term && !planted!(BatchOfAnotherTerm) {
             return BatchResult {
                 outcomes: vec![Outcome::Refused(Refusal::Retry); batch.requests.len()],
@@ -116,6 +127,7 @@ impl Table {
             self.warm_records(group.iter().map(|request| &request.command));
             for request in group {
                 let outcome = self.apply_request(request, &mut step);
+                inspect(&request.command, &outcome, self);
                 step.applied.outcomes.push(outcome);
             }
         }

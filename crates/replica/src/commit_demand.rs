@@ -4,7 +4,7 @@
 //! |---|---|
 //! | plain extends without an event | with the next entry or heartbeat |
 //! | grants and releases, which may end a wait or feed a watch | at once, but at most every [`INTERVAL`] |
-//! | all other entries | at once |
+//! | all other entries, and grants and releases of etcd's leases | at once |
 //!
 //! A follower's linearizable read ends any delay.
 

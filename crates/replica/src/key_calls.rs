@@ -1,16 +1,44 @@
 //! The calls of a [`Handle`] on [keys](lease::keys). Their futures need no runtime.
 
 use futures_channel::oneshot;
+use lease::batches::Command;
 use lease::keys::{Decided, KeyError, KeyRange, Txn, TxnResponse};
 use lease::{GrantView, Namespace, Table, Token, Ttl, WATCHES_MAX};
 
 use crate::events::Wake;
 use crate::handle::Handle;
 use crate::key_watches::{KeyPage, KeyWatchError};
+use crate::receipts::Subject;
 use crate::request::{Read, WaitId};
 use crate::response::{Reading, Unavailable};
 use crate::shared::{RETRY_AFTER, State};
 use crate::shares::with_reserve;
+
+/// Learns where a claim or a release stands among the revisions of a keyspace.
+pub struct Receipt {
+    handle: Handle,
+    id: (Subject, u64),
+    revision: oneshot::Receiver<i64>,
+}
+
+impl Receipt {
+    /// The keyspace's revision right after the command, once this member has applied it. Call it only
+    /// if the command took effect, and with a timeout.
+    ///
+    /// Returns `None` if the member has stopped, lost contact or installed a snapshot meanwhile.
+    pub async fn revision(mut self) -> Option<i64> {
+        (&mut self.revision).await.ok()
+    }
+}
+
+impl Drop for Receipt {
+    fn drop(&mut self) {
+        // The lock may be poisoned during a panic, and a second panic would abort.
+        if !std::thread::panicking() {
+            self.handle.shared.state().receipts.cancel(&self.id);
+        }
+    }
+}
 
 impl Handle {
     /// [`Handle::read`] as a future. `look` runs under the table's lock and must be quick.
@@ -70,6 +98,14 @@ impl Handle {
             };
             arrived.await.unwrap_or(Err(Unavailable::Stopping))?;
         }
+    }
+
+    /// The receipt for a command in `namespace` that the caller is about to propose. Returns `None`
+    /// unless that is a `Claim` or a `Release`.
+    pub fn receipt(&self, namespace: &Namespace, command: &Command) -> Option<Receipt> {
+        let id = (Subject::of(command)?, self.shared.new_id());
+        let revision = self.shared.state().receipts.open(id.clone(), namespace.clone());
+        Some(Receipt { handle: self.clone(), id, revision })
     }
 
     /// The grant of the etcd lease `id`, or `None` if that is certainly gone. `lost` is a token that

@@ -21,7 +21,8 @@ use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
 use lease::batches::{Batch, Command};
-use lease::{BatchResult, QUEUE_MAX, Table};
+use lease::keys::lease_id;
+use lease::{BatchResult, Event, QUEUE_MAX, Table};
 
 use crate::clock::Clock;
 use crate::commit_demand::CommitDemand;
@@ -33,6 +34,7 @@ use crate::membership::bootstrap::BootstrapStage;
 use crate::membership::roster::Roster;
 use crate::metrics::Recorder;
 use crate::queue::Queue;
+use crate::receipts::Receipts;
 use crate::relay::Relay;
 use crate::response::Reading;
 use crate::status::Status;
@@ -78,6 +80,11 @@ pub(crate) struct Shared {
     pub(crate) on_data_lost: OnceLock<crate::membership::bootstrap::WriteMark>,
 }
 
+/// Whether a follower may need the event's entry for a [`crate::Receipt`].
+fn is_of_etcd_lease(event: &Event) -> bool {
+    event.what.key().is_some_and(|key| lease_id(key.name.as_str()).is_some())
+}
+
 impl Shared {
     pub(crate) fn new(clock: Arc<dyn Clock>, table: Table, window: Window) -> Shared {
         let state = State {
@@ -86,6 +93,7 @@ impl Shared {
             queue: Queue::default(),
             events: Events::new(window),
             key_watches: KeyWatches::default(),
+            receipts: Receipts::default(),
             revokes: revokes::Revokes::default(),
             own_events_hook: None,
             applied: None,
@@ -155,7 +163,10 @@ impl Shared {
             self.commit_demand.raise(id.index);
             return (BatchResult::default(), state.reading());
         };
-        let applied = state.table.apply_batch(id.term, batch);
+        let State { table, receipts, .. } = &mut *state;
+        let applied = table.apply_batch_with(id.term, batch, |command, outcome, table| {
+            receipts.on_command(command, outcome, table);
+        });
         let reading = state.reading();
         self.metrics.on_applied(&applied.events, &state.table, state.led == Some(id.term));
         let notifications = state.on_applied(id.term, &applied, reading, self.clock.now());
@@ -167,7 +178,7 @@ impl Shared {
                 Command::Claim(_) | Command::GrantNext(_) | Command::Extend { .. } | Command::Release { .. }
             )
         });
-        if !only_locks {
+        if !only_locks || applied.events.iter().any(is_of_etcd_lease) {
             self.commit_demand.raise(id.index);
         } else if !(only_extends && applied.events.is_empty() && applied.freed.is_empty()) {
             self.commit_demand.raise_soon(id.index);
@@ -183,6 +194,7 @@ impl Shared {
         let State { table, key_watches, .. } = &mut *state;
         let mut watches = key_watches.rouse_all(table);
         let result = replace(&mut state);
+        state.receipts.cancel_all();
         let reading = state.reading();
         let State { table, waits, events, key_watches, .. } = &mut *state;
         key_watches.notify_arrivals(table);

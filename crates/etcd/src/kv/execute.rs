@@ -3,14 +3,12 @@
 //! A put names its lease by id, and the table wants the grant's token. The local table supplies it.
 //! That table may be stale, so only a linearizable read may conclude that a lease is gone.
 
-use std::time::Duration;
-
 use lease::batches::Command;
 use lease::keys::{
     Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn, TxnResponse,
 };
 use lease::{KEY_RESPONSE_BYTES_MAX, Namespace, Outcome, Refusal, Table, Token};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::shape;
 use super::translate::{NO_TOKEN, is_serializable};
@@ -18,9 +16,6 @@ use crate::call::Call;
 use crate::error::Error;
 use crate::service::{Right, Service};
 use crate::wire::TxnRequest;
-
-/// How long a decided transaction waits at least for this member to apply it.
-const APPLY_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// A transaction's result.
 pub(crate) struct Executed {
@@ -83,8 +78,7 @@ async fn write<S: Service>(
         Outcome::Refused(Refusal::Full { .. }) => return Err(Error::NoSpace),
         _ => return Err(Error::Timeout),
     };
-    let deadline = call.deadline.max(Instant::now() + APPLY_TIMEOUT_MIN);
-    match timeout_at(deadline, response(call, txn, decided)).await {
+    match timeout_at(call.apply_deadline(), response(call, txn, decided)).await {
         Ok(Ok(Ok(response))) => {
             Ok(Executed { revision: response.revision, branch: response.branch, has_written })
         }

@@ -3,7 +3,7 @@
 use lease::batches::Command;
 use lease::keys::{lease_name, marked_instance};
 use lease::{Claim, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
-use replica::{GrantIdentity, Patience};
+use replica::{GrantIdentity, Patience, Receipt};
 use tokio::time::Instant;
 
 use super::ttl;
@@ -17,21 +17,25 @@ pub(crate) struct Renewal {
     sent: Instant,
 }
 
-/// Grants the lease `id`, or a random one if `id` is 0. Returns its id.
-pub(crate) async fn claim<S: Service>(
-    call: &Call<S>,
-    id: i64,
-    seconds: i64,
-) -> Result<(i64, Renewal), Error> {
+/// A lease that a call has been granted.
+pub(crate) struct NewLease {
+    pub(crate) id: i64,
+    pub(super) renewal: Renewal,
+    pub(super) receipt: Option<Receipt>,
+}
+
+/// Grants the lease `id`, or a random one if `id` is 0.
+pub(crate) async fn claim<S: Service>(call: &Call<S>, id: i64, seconds: i64) -> Result<NewLease, Error> {
     call.authorize(Right::WriteKeys)?;
     let ttl =
         ttl::for_request(seconds, &call.handle().peek(|table, _| table.settings().of(call.namespace())))?;
     let id = if id == 0 { rand::random_range(1..=i64::MAX) } else { id };
     let (holder, instance) = (call.caller.holder().clone(), marked_instance(rand::random()));
-    let claim = Claim { key: key(call, id), holder, instance, seq: Seq(1), ttl, value: None };
-    let Decision { outcome, sent, .. } = call.propose(Command::Claim(claim), None, None).await?;
+    let claim = Command::Claim(Claim { key: key(call, id), holder, instance, seq: Seq(1), ttl, value: None });
+    let receipt = call.handle().receipt(call.namespace(), &claim);
+    let Decision { outcome, sent } = call.propose(claim, None, None).await?;
     match outcome {
-        Outcome::Granted(grant) => Ok((id, Renewal { ttl: grant.ttl, sent })),
+        Outcome::Granted(grant) => Ok(NewLease { id, renewal: Renewal { ttl: grant.ttl, sent }, receipt }),
         Outcome::Refused(Refusal::Ttl { .. }) => Err(Error::TtlTooLarge),
         Outcome::Refused(Refusal::Full { .. }) => Err(Error::NoSpace),
         Outcome::Refused(_) => Err(Error::LeaseExists),
@@ -48,7 +52,7 @@ pub(super) async fn extend<S: Service>(
     let mut ttl = Ttl::ZERO;
     loop {
         let decision = command(call, id, move |token| Command::Extend { token, ttl }, may_wait).await?;
-        let Some(Decision { outcome, sent, .. }) = decision else { return Ok(None) };
+        let Some((Decision { outcome, sent }, _)) = decision else { return Ok(None) };
         match outcome {
             Outcome::Extended(grant) => return Ok(Some(Renewal { ttl: grant.ttl, sent })),
             Outcome::Refused(Refusal::Ending { .. }) => return Ok(None),
@@ -58,6 +62,16 @@ pub(super) async fn extend<S: Service>(
             }
             _ => return Err(Error::Timeout),
         }
+    }
+}
+
+/// Releases the lease `id`, which deletes its keys. Returns the keyspace's revision right after that.
+pub(super) async fn release<S: Service>(call: &Call<S>, id: i64) -> Result<i64, Error> {
+    match command(call, id, |token| Command::Release { token }, false).await? {
+        Some((Decision { outcome: Outcome::Released { .. }, .. }, receipt)) => {
+            call.revision_of(receipt).await
+        }
+        _ => Err(Error::LeaseNotFound),
     }
 }
 
@@ -85,12 +99,12 @@ pub(super) async fn seconds_left<S: Service>(
 ///
 /// The local table may still have an earlier grant of the id. If that one is lost, the command is
 /// proposed again for the current one.
-pub(super) async fn command<S: Service>(
+async fn command<S: Service>(
     call: &Call<S>,
     id: i64,
     command: impl Fn(Token) -> Command,
     may_wait: bool,
-) -> Result<Option<Decision>, Error> {
+) -> Result<Option<(Decision, Option<Receipt>)>, Error> {
     call.authorize(Right::WriteKeys)?;
     let mut lost = None;
     loop {
@@ -99,14 +113,16 @@ pub(super) async fn command<S: Service>(
         let Some(grant) = found.await?.filter(|grant| Some(grant.token) != lost) else { return Ok(None) };
         let delay = if may_wait && lost.is_none() { keep_alive_delay(call, &grant) } else { None };
         let identity = GrantIdentity { key: key(call, id), instance: Some(grant.instance), holder: None };
-        let decision = call.propose(command(grant.token), Some(identity), delay).await?;
+        let command = command(grant.token);
+        let receipt = call.handle().receipt(call.namespace(), &command);
+        let decision = call.propose(command, Some(identity), delay).await?;
         match decision.outcome {
             Outcome::Refused(
                 Refusal::Lost { .. } | Refusal::StaleToken { .. } | Refusal::NeverGiven { .. },
             ) => {
                 lost = Some(grant.token);
             }
-            _ => return Ok(Some(decision)),
+            _ => return Ok(Some((decision, receipt))),
         }
     }
 }

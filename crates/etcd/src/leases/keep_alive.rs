@@ -18,8 +18,15 @@ use crate::wire::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 /// Unanswered keep-alives of one stream. Further requests stay unread.
 const IN_FLIGHT_MAX: usize = 256;
 
-/// A lease's id, and its renewal unless it is gone.
-type Extended = Result<(i64, Option<Renewal>), Error>;
+/// The result of one keep-alive.
+struct Extended {
+    id: i64,
+    /// `None` if the lease is gone.
+    renewal: Option<Renewal>,
+    /// The member's revision before the extend, as in etcd. A later one could be at or above the
+    /// revision of the lease's revoke, and would tell the client that its keys still existed then.
+    revision: i64,
+}
 
 pub(crate) fn serve<S: Service>(call: &Call<S>, requests: &mut Requests) -> Result<Responses, Error> {
     call.authorize(Right::WriteKeys)?;
@@ -45,13 +52,13 @@ struct KeepAlives<S: Service> {
     /// Whether no request has arrived yet.
     is_first: bool,
     /// In the order of their requests; at most [`IN_FLIGHT_MAX`].
-    extends: FuturesOrdered<BoxFuture<'static, Extended>>,
+    extends: FuturesOrdered<BoxFuture<'static, Result<Extended, Error>>>,
 }
 
 impl<S: Service> KeepAlives<S> {
     /// The next response, or `None` once the client has ended its requests and all are answered.
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
-        let (id, renewal) = loop {
+        let Extended { id, renewal, revision } = loop {
             let has_room = self.is_open && self.extends.len() < IN_FLIGHT_MAX;
             tokio::select! {
                 biased;
@@ -66,11 +73,15 @@ impl<S: Service> KeepAlives<S> {
         // The TTL is computed only now, because the response may have waited for earlier ones.
         let call = self.call.next_step();
         let ttl = grants::seconds_left(&call, id, renewal).await?;
-        Ok(Some(call.encode(&LeaseKeepAliveResponse { header: call.header(call.revision()), id, ttl })))
+        Ok(Some(call.encode(&LeaseKeepAliveResponse { header: call.header(revision), id, ttl })))
     }
 
     fn start(&mut self, id: i64) {
         let (call, may_wait) = (self.call.next_step(), !std::mem::take(&mut self.is_first));
-        self.extends.push_back(Box::pin(async move { Ok((id, grants::extend(&call, id, may_wait).await?)) }));
+        let revision = call.revision();
+        self.extends.push_back(Box::pin(async move {
+            let renewal = grants::extend(&call, id, may_wait).await?;
+            Ok(Extended { id, renewal, revision })
+        }));
     }
 }

@@ -11,10 +11,9 @@ pub(crate) mod keep_alive;
 mod ttl;
 
 use bytes::Bytes;
-use lease::Outcome;
-use lease::batches::Command;
 use lease::keys;
 
+use self::grants::NewLease;
 use crate::call::Call;
 use crate::error::Error;
 use crate::service::{Right, Service};
@@ -25,31 +24,17 @@ use crate::wire::{LeaseStatus, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse};
 const ITEM_BYTES: usize = 32;
 
 pub(crate) async fn grant<S: Service>(call: &Call<S>, request: LeaseGrantRequest) -> Result<Bytes, Error> {
-    let (id, renewal) = grants::claim(call, request.id, request.ttl).await?;
+    let NewLease { id, renewal, receipt } = grants::claim(call, request.id, request.ttl).await?;
+    let revision = call.revision_of(receipt).await?;
     let ttl = grants::seconds_left(call, id, Some(renewal)).await?;
     if ttl == 0 {
         return Err(Error::Timeout);
     }
-    Ok(call.encode(&LeaseGrantResponse {
-        header: call.header(call.revision()),
-        id,
-        ttl,
-        error: String::new(),
-    }))
+    Ok(call.encode(&LeaseGrantResponse { header: call.header(revision), id, ttl, error: String::new() }))
 }
 
 pub(crate) async fn revoke<S: Service>(call: &Call<S>, request: LeaseRevokeRequest) -> Result<Bytes, Error> {
-    let decision = grants::command(call, request.id, |token| Command::Release { token }, false).await?;
-    let decision = decision.ok_or(Error::LeaseNotFound)?;
-    if !matches!(decision.outcome, Outcome::Released { .. }) {
-        return Err(Error::LeaseNotFound);
-    }
-    // The header, and the client's next serializable read, should show that the keys are deleted. The
-    // release stands even if this member cannot catch up.
-    if call.handle().peek(|_, at| at.revision < decision.at.revision) {
-        let _ = call.look(|_, _, _| ()).await;
-    }
-    Ok(call.encode_header(call.revision()))
+    Ok(call.encode_header(grants::release(call, request.id).await?))
 }
 
 pub(crate) async fn time_to_live<S: Service>(

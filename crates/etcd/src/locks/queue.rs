@@ -133,7 +133,7 @@ async fn join<S: Service>(
     lease: i64,
     value: Vec<u8>,
 ) -> Result<(Place, Contenders), Error> {
-    let lease = if lease == 0 { grants::claim(call, 0, DEFAULT_LEASE_SECONDS).await?.0 } else { lease };
+    let lease = if lease == 0 { grants::claim(call, 0, DEFAULT_LEASE_SECONDS).await?.id } else { lease };
     // Go writes a negative number with a sign.
     let id = format!("{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs());
     let key: Bytes = [&*queue.key, id.as_bytes()].concat().into();

@@ -104,6 +104,7 @@ impl<E: Engine> Driver<E> {
         self.waiters.mark_announced(&mut state.queue);
         let (waits, acquires) = (state.waits.drain(), state.queue.drain(Unavailable::Stopping));
         let watches = state.key_watches.end_all(Unavailable::Stopping);
+        state.receipts.cancel_all();
         drop(state);
         watches.iter().for_each(|wake| wake());
         send_all(acquires);

@@ -11,6 +11,7 @@ use crate::key_watches::KeyWatches;
 use crate::log::LogId;
 use crate::membership::roster::Roster;
 use crate::queue::{self, Queue};
+use crate::receipts::Receipts;
 use crate::response::{Reading, send_all};
 use crate::waits::{self, Waits, notify_free};
 
@@ -23,6 +24,7 @@ pub(crate) struct State {
     pub(crate) queue: Queue,
     pub(crate) events: Events,
     pub(crate) key_watches: KeyWatches,
+    pub(crate) receipts: Receipts,
     pub(crate) revokes: Revokes,
     /// See [`crate::Handle::on_own_events`].
     pub(crate) own_events_hook: Option<EventHook>,

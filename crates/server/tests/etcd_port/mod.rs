@@ -3,6 +3,7 @@
 mod access;
 mod cluster;
 mod limits;
+mod revisions;
 
 use serde_json::{Value, json};
 use server::Config;
