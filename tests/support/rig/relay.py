@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import math
 import socket
+import time
 from dataclasses import dataclass, field
 
 
@@ -16,6 +18,14 @@ class Connection:
     flows: asyncio.Event = field(default_factory=asyncio.Event)
 
 
+@dataclass
+class Dial:
+    """A connection that has reached no member. The times are those of `time.monotonic`."""
+
+    opened_at: float
+    closed_at: float = math.inf
+
+
 class Relay:
     """Until the first `route`, it refuses connections."""
 
@@ -27,6 +37,9 @@ class Relay:
         self.address = f"{host}:{self._socket.getsockname()[1]}"
         #: All connections since the latest `route`.
         self.connections: list[Connection] = []
+        #: The connections that `swallow` has taken.
+        self.swallowed: list[Dial] = []
+        self._swallowed_max: float = 0
         self._delay: asyncio.Future[None] | None = None
         self._stall_text: bytes | None = None
         self._target: str | None = None
@@ -42,6 +55,14 @@ class Relay:
         await self._cut()
         if self._listener is None:
             self._listener = await asyncio.start_server(self._accept, sock=self._socket)
+
+    def redirect(self, target: str) -> None:
+        """Like a later `route`, but the open connections stay."""
+        self._target = target
+
+    def swallow(self, count: float = math.inf) -> None:
+        """Never answers the next `count` connections, as if a balancer chose a dead member."""
+        self._swallowed_max = len(self.swallowed) + count
 
     def delay_next(self) -> asyncio.Future[None]:
         """Delays the next message by 0.3 s. The future resolves when that delay begins."""
@@ -80,10 +101,19 @@ class Relay:
         if self._target is None:
             writer.close()
             return
-        task = asyncio.create_task(self._forward(self._target, reader, writer))
+        if len(self.swallowed) < self._swallowed_max:
+            self.swallowed.append(Dial(time.monotonic()))
+            task = asyncio.create_task(self._discard(self.swallowed[-1], reader))
+        else:
+            task = asyncio.create_task(self._forward(self._target, reader, writer))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         task.add_done_callback(lambda _: writer.close())
+
+    async def _discard(self, dial: Dial, reader: asyncio.StreamReader) -> None:
+        with contextlib.suppress(OSError):
+            await reader.read()
+        dial.closed_at = time.monotonic()
 
     async def _forward(
         self, target: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
