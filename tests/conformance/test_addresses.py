@@ -104,7 +104,7 @@ async def test_name_outlasts_a_member(
             relay.silence()
         client = await case.new_client(f"{NAME}:{port}", *(relay.address for relay in dead))
         release = await api.occupy(awaited)
-        waiter = client.ask("acquire", name=awaited)
+        waiter = client.ask("acquire", name=awaited, ttl_ms=ttl_ms)
         await api.await_waiters(awaited, 1)
         guard = await client.take(name=held, ttl_ms=ttl_ms)
         for relay in others:
@@ -116,9 +116,8 @@ async def test_name_outlasts_a_member(
         await site.cause(fault, first)
         await api.await_age(held, (await api.held(held))["held_for_ms"] + ttl_ms)
         assert await client.is_held(guard)
-        # Over HTTP, a draining member just serves, and only the balancer can end a silent wait.
+        # Over HTTP, a draining member just serves.
         if has_session and fault == "draining":
             await eventually(lambda: any(relay.connections for relay in others), 30)
-        if has_session or fault != "behind-a-balancer":
-            await api.ask("release", **release)
-            success(await asyncio.wait_for(waiter, 30))
+        await api.ask("release", **release)
+        success(await asyncio.wait_for(waiter, 30))

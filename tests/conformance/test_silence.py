@@ -12,17 +12,22 @@ import pytest
 from rig import Member, Relay, Tenure, eventually
 from rig.overlap import Loop, overlap
 
+from .capabilities.trial import started
 from .case import Case, paused, start_case
 from .client import DIRECT_TTL_MS, Client, success
 from .drivers import DRIVERS, Driver
 from .servers import Api
 
 pytestmark = pytest.mark.parametrize("driver", [driver.case() for driver in DRIVERS])
+#: The client knows all members, or only a balancer, which leaves open connections alone.
+each_layout = pytest.mark.parametrize("layout", ["all-members", "one-address"])
 
 #: A client probes after 0.5 s, and leaves the member 2 s later.
 PROMISED_SECONDS = 4
 #: For a busy machine. A client that does not probe needs more than 20 s.
 TOLERATED_SECONDS = 18
+#: A waiter repeats its probe after this long.
+STANDBY_TTL_SECONDS = 5
 
 
 @pytest.fixture(scope="module")
@@ -47,9 +52,8 @@ def mentions(client: Client, relay: Relay) -> list[str]:
     return [line for line in client.logged if relay.address in line]
 
 
-def bytes_sent(relays: Sequence[Relay]) -> int:
-    connections = [connection for relay in relays for connection in relay.connections]
-    return sum(len(chunk) for connection in connections for chunk in connection.sent)
+def messages_sent(relays: Sequence[Relay]) -> int:
+    return sum(len(connection.sent) for relay in relays for connection in relay.connections)
 
 
 async def time_free_lock(driver: Driver, starting: asyncio.Semaphore, role: str) -> float:
@@ -65,6 +69,46 @@ async def time_free_lock(driver: Driver, starting: asyncio.Semaphore, role: str)
             seconds = time.monotonic() - began
             assert (await Api(others[0].url).held("free"))["token"] == guard.token
         return seconds
+
+
+async def time_takeover(
+    case: Case, tenure: Tenure, name: str, layout: str, *, waited: float = 3, freezes: bool = False
+) -> float:
+    """Silences the follower at which a standby has waited, and frees the lease. Returns the seconds
+    until the standby leads. Only with `freezes` does the member also fall silent for its peers."""
+    silent = await asyncio.to_thread(tenure.follower)
+    others = [member for member in tenure.members if member is not silent]
+    api = Api(others[0].url)
+    members = [silent] if layout == "one-address" else [silent, *others]
+    client, relays = await connect(case, members, name)
+    release = await api.occupy(name)
+    standby = client.request("lead", name=name, ttl_ms=STANDBY_TTL_SECONDS * 1_000)
+    await api.await_waiters(name, 1)
+    await api.await_age(name, (await api.held(name))["held_for_ms"] + waited * 1_000)
+    if layout == "one-address":
+        relays[0].redirect(others[0].address)
+    if freezes:
+        case.stack.enter_context(paused(silent.pid))
+    elif layout == "one-address":
+        relays[0].stall()
+    else:
+        relays[0].silence()
+    ended_at = time.monotonic()
+    await api.ask("release", **release)
+    token = await asyncio.wait_for(started(standby), 2 * TOLERATED_SECONDS)
+    seconds = time.monotonic() - ended_at
+    assert (await api.held(name))["token"] == token
+    return seconds
+
+
+@overlap()
+@each_layout
+async def test_standby_leaves_a_member_that_falls_silent(
+    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure, layout: str
+) -> None:
+    async with start_case(driver, starting_few) as case:
+        seconds = await time_takeover(case, shared, f"{driver.name}/standby/{layout}", layout)
+        assert seconds < TOLERATED_SECONDS
 
 
 @overlap(2)
@@ -157,18 +201,20 @@ async def test_waiter_stays_quietly_at_a_healthy_member(
         client, relays = await connect(case, shared.members, name)
         await api.occupy(name)
         acquire_is_sent = relays[0].delay_next()
-        waiter = client.ask("acquire", name=name)
+        waiter = client.ask("acquire", name=name, ttl_ms=STANDBY_TTL_SECONDS * 1_000)
         await acquire_is_sent
         await relays[0].delay_next()  # This is the probe. Its answer arrives during the pause.
         with paused(client.pid):
             await asyncio.sleep(pause_seconds)
         async with ahead_of_a_rival(api, name):
             await api.await_age(name, 6_000)
-            sent = bytes_sent(relays)
-            await api.await_age(name, 9_500)
-            assert bytes_sent(relays) == sent, "the waiter keeps probing"
+            began = time.monotonic()
+            before = messages_sent(relays)
+            await api.await_age(name, 15_000)
+            probes_max = 1 + (time.monotonic() - began) // STANDBY_TTL_SECONDS
+            assert messages_sent(relays) - before <= probes_max, "more than one probe in a ttl"
         success(await waiter)
-        assert bytes_sent(relays[1:]) == 0
+        assert messages_sent(relays[1:]) == 0
         assert not mentions(client, relays[0])
 
 
@@ -178,3 +224,20 @@ def test_time_of_a_free_lock(driver: Driver, loop: Loop, figures: list[str], rol
     seconds = loop.run(time_free_lock(driver, asyncio.Semaphore(), role))
     figures.append(f"a free lock took {seconds:.2f} s with a silent {role}")
     assert seconds <= PROMISED_SECONDS
+
+
+@pytest.mark.exclusive
+@each_layout
+# After 6 s, the second probe has just been answered. That is the worst moment.
+@pytest.mark.parametrize("waited", [3, 6])
+def test_time_of_a_takeover(
+    driver: Driver, loop: Loop, figures: list[str], layout: str, waited: int
+) -> None:
+    async def measure() -> float:
+        async with start_case(driver, asyncio.Semaphore()) as case:
+            tenure = await case.new_cluster(3)
+            return await time_takeover(case, tenure, "job", layout, waited=waited, freezes=True)
+
+    seconds = loop.run(measure())
+    figures.append(f"a standby took over in {seconds:.2f} s ({layout}, after {waited} s)")
+    assert seconds <= STANDBY_TTL_SECONDS + PROMISED_SECONDS
