@@ -91,7 +91,7 @@ part cuts "$faults" 'torture_optimized cuts --runs 3'
 
 # Aliases for tests that the parts above include.
 part python "$py" 'tests/pytest clients/python/tests'
-part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,schedules,order,silence,members,secrets,addresses}.py -m "not slow"'
+part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,schedules,order,silence,members,secrets,addresses,balancers}.py -m "not slow"'
 part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tables}.py'
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'
