@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tenure_client::{Acquire, Claim, Error};
 
 use crate::cluster::{TTL, connect, is_extended};
+use crate::common::juju_failover::{SETTINGS, Trial, lasting_outage};
 use support::juju::{Juju, MODEL, model_path};
 use support::{Cluster, Member, PATIENCE, Server, http, post_request, until};
 
@@ -86,20 +87,44 @@ fn unit_keeps_leadership_when_the_raft_leader_dies() {
     assert_eq!(holder.claim("mysql/0", 60.0), Value::Null);
     let id = waiting.block("mysql");
     cluster.kill(leader);
-    // A retry is safe even if the outcome is unknown, because the holder is the same.
-    until("the next leader extends it", || match holder.claim("mysql/0", 60.0) {
-        Value::Null => true,
-        error => {
-            assert!(
-                ["lease operation timed out", "try again"].contains(&error["message"].as_str().unwrap()),
-                "{error}"
-            );
-            false
-        }
-    });
+    assert_eq!(holder.claim("mysql/0", 60.0), Value::Null);
     revoke(&others[0]);
     assert_eq!(waiting.next(), json!({"request-id": id, "response": {}}));
     assert_eq!(waiting.claim("mysql/1", 60.0), Value::Null);
+    cluster.end(Signal::SIGTERM);
+}
+
+#[test]
+fn agents_outlast_pauses_of_the_majority_and_ten_kills_of_the_leader() {
+    let (servers, _ports) = Server::start_voters(&SETTINGS);
+    let mut trial = Trial::start(servers);
+    trial.pause_majorities();
+    for _ in 0..10 {
+        trial.kill_leader();
+    }
+    trial.finish();
+}
+
+#[test]
+fn lasting_outage_ends_calls_and_connections() {
+    let (servers, _ports) = Server::start_voters(&SETTINGS);
+    lasting_outage(&servers, || servers[1..].iter().for_each(|server| server.signal(Signal::SIGKILL)));
+}
+
+#[test]
+fn login_lists_all_members_and_its_own_first() {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster = start(folder.path());
+    let server = |at: usize| {
+        let port = cluster.members[at].clients.port();
+        json!([{"value": "127.0.0.1", "type": "ipv4", "scope": "local-machine", "port": port}])
+    };
+    for order in [[0, 1, 2], [1, 0, 2], [2, 0, 1]] {
+        until("the login lists all members", || {
+            let mut juju = Juju::open_at(cluster.members[order[0]].clients, &model_path(MODEL));
+            juju.try_login("unit-mysql-0", "")["response"]["servers"] == json!(order.map(server))
+        });
+    }
     cluster.end(Signal::SIGTERM);
 }
 

@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each target uses its own part")]
 
+pub(crate) mod juju_failover;
 pub(crate) mod locks;
 pub(crate) mod managed;
 pub(crate) mod places;

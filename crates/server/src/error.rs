@@ -35,7 +35,7 @@ pub enum ServeError {
     /// A port cannot be bound.
     #[error(
         "the {} listener ({listener}) cannot bind {address}: {error}; {}",
-        match *listener { "listen" => "client", "etcd.listen" => "etcd", _ => "peer" },
+        match *listener { "listen" => "client", "etcd.listen" => "etcd", "juju.listen" => "Juju", _ => "peer" },
         bind_remedy(error.kind())
     )]
     Listen {

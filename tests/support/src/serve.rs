@@ -110,6 +110,38 @@ impl Server {
         Server::development(data, flags, &[])
     }
 
+    /// Starts a development server on the PostgreSQL store at `url`, with environment variables.
+    pub fn start_on_store(url: &str, settings: &[(&str, &str)]) -> Server {
+        let port = Port::reserve();
+        let mut command = tenure(&["serve", "--dev", "--listen", &port.address.to_string(), "--store", url]);
+        let server = Server::spawn(command.envs(settings.iter().copied()));
+        Server { restart: Some((command, port)), ..server }
+    }
+
+    /// Starts the three voters of a development cluster, with environment variables. Also returns
+    /// their peer ports.
+    pub fn start_voters(settings: &[(&str, &str)]) -> ([Server; 3], [Port; 3]) {
+        let (ports, voters) = Port::of_voters();
+        // Another test's members may still dial a port that this cluster now has.
+        let cluster = format!("{:016x}{:016x}", std::process::id(), ports[0].address.port());
+        let servers = [0, 1, 2].map(|at| {
+            let member = (at + 1).to_string();
+            let peers = ports[at].address.to_string();
+            let flags = [
+                "--cluster",
+                &cluster,
+                "--member",
+                &member,
+                "--peer-listen",
+                &peers,
+                "--peer-voters",
+                &voters,
+            ];
+            Server::start_with(&flags, settings)
+        });
+        (servers, ports)
+    }
+
     fn development(data: &Path, flags: &[&str], settings: &[(&str, &str)]) -> Server {
         let port = Port::reserve();
         let mut command = tenure(&["serve", "--dev", "--listen", &port.address.to_string(), "--data"]);

@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import logging
+import os
+import signal
 import unittest
 import warnings
 
@@ -14,6 +16,7 @@ from rig import Tenure, eventually
 MODEL = "a9b1c2d3-0000-4000-8000-00000000000a"
 LEADERSHIP = f"application-leadership:{MODEL}"
 PATIENCE = 20.0
+PAUSE = 3.0
 
 
 def agent(tag):
@@ -117,6 +120,20 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(caught.exception.error_code, "unauthorized access")
         with self.assertRaises(errors.JujuAPIError):
             await self.connect(agent("unit-mysql-1"), token)
+
+    async def test_login_with_an_unknown_token_waits_out_a_failover(self):
+        stack = self.enterContext(contextlib.ExitStack())
+        # Only a leader can tell that the token of another cluster is not a new one.
+        foreign = self.token("mysql/0", "unit")
+        self.server = Tenure(stack, 3, secure=True, flags=["--juju"])
+        self.token("mysql/0", "unit")
+        majority = self.server.members[1:]
+        for member in majority:
+            os.kill(member.pid, signal.SIGSTOP)
+            asyncio.get_running_loop().call_later(PAUSE, os.kill, member.pid, signal.SIGCONT)
+        with self.assertRaises(errors.JujuAPIError) as caught:
+            await self.connect(agent("unit-mysql-0"), foreign)
+        self.assertEqual(caught.exception.error_code, "unauthorized access")
 
     async def test_a_user_sees_who_pins(self):
         user = await self.connect(Connection, self.token("bob", "reader"), username="bob")

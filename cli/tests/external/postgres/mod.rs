@@ -7,6 +7,7 @@ mod etcd_port;
 mod failover;
 mod first_start;
 mod first_token;
+mod juju;
 mod leaseholders;
 mod locks;
 mod moving;

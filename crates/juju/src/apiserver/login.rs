@@ -113,7 +113,7 @@ fn local(user: &str) -> &str {
 
 fn login_response<S: Service>(connection: &Connection<S>, identity: &Identity<S>) -> Value {
     let mut result = json!({
-        "servers": servers(connection.host.as_deref()),
+        "servers": servers(connection),
         "controller-tag": format!("controller-{}", connection.controller),
         "server-version": SERVER_VERSION,
         "facades": offered(&connection.target),
@@ -141,10 +141,19 @@ fn user_info<S: Service>(name: &str, identity: &Identity<S>, in_model: bool) -> 
     })
 }
 
-/// The controller's addresses. Lists only the one that the client used, because a member does not
-/// know the client addresses of the others.
-fn servers(host: Option<&str>) -> Value {
-    let Some(authority) = host.and_then(|host| host.parse::<Authority>().ok()) else { return json!([]) };
+/// The addresses of all members, with a list for each. The first is the one that the client used.
+fn servers<S: Service>(connection: &Connection<S>) -> Vec<Value> {
+    let mut servers = Vec::new();
+    for address in connection.host.iter().chain(&connection.service.other_members()) {
+        if let Some(server) = server(address).filter(|server| !servers.contains(server)) {
+            servers.push(server);
+        }
+    }
+    servers
+}
+
+fn server(address: &str) -> Option<Value> {
+    let authority: Authority = address.parse().ok()?;
     let value = authority.host().trim_start_matches('[').trim_end_matches(']');
     let (kind, scope) = match value.parse::<IpAddr>() {
         Ok(address) if address.is_loopback() => (kind(address), "local-machine"),
@@ -152,7 +161,7 @@ fn servers(host: Option<&str>) -> Value {
         Err(_) => ("hostname", "local-cloud"),
     };
     let port = authority.port_u16().unwrap_or(443);
-    json!([[{"value": value, "type": kind, "scope": scope, "port": port}]])
+    Some(json!([{"value": value, "type": kind, "scope": scope, "port": port}]))
 }
 
 fn kind(address: IpAddr) -> &'static str {

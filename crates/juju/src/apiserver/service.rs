@@ -5,7 +5,8 @@ use api::wire::{Problem, Wait};
 use lease::Role;
 
 /// The lease service, as one connection sees it. The implementation authorizes and audits every
-/// operation, exactly as it does for the other protocols.
+/// operation, exactly as it does for the other protocols. It also waits out a failover, so an error
+/// from it is final.
 pub trait Service: Send + Sync + 'static {
     /// An authenticated client. Only [`Service::log_in`] creates one.
     type Caller: Send + Sync;
@@ -45,6 +46,9 @@ pub trait Service: Send + Sync + 'static {
 
     /// Executes a pin, unpin or list.
     fn call(&self, caller: &Self::Caller, call: Call) -> impl Future<Output = Reply> + Send;
+
+    /// The addresses at which the other members serve this API, each as `HOST:PORT`.
+    fn other_members(&self) -> Vec<String>;
 
     /// Audits a change that was rejected because the connection has too many calls in flight.
     fn audit_overload(&self, caller: &Self::Caller, change: Change, namespace: Option<&str>);

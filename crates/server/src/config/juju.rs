@@ -1,6 +1,7 @@
 //! The settings of the Juju front end. They use Juju's names, with `_` instead of `-` so that they
 //! also work as environment variables.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::error::ConfigError;
@@ -13,6 +14,8 @@ use super::value;
 pub struct Juju {
     /// Whether Juju's API is served.
     pub enabled: bool,
+    /// A second address for that API, which always has TLS. Requires `--dev`.
+    pub listen: Option<SocketAddr>,
     /// Lets any agent claim for any holder. Only for load tests, and requires `--dev`.
     pub load_test_any_holder: bool,
     /// An agent is disconnected after this time without a ping.
@@ -54,6 +57,7 @@ impl Juju {
         };
         Juju {
             enabled: raws.get("juju.enabled", value::yes_or_no).unwrap_or(false),
+            listen: raws.get("juju.listen", value::address),
             load_test_any_holder: raws.get("juju.load_test_any_holder", value::yes_or_no).unwrap_or(false),
             ping_timeout: duration("juju.ping_timeout", Duration::from_secs(180)),
             throttle,
@@ -74,6 +78,19 @@ impl Juju {
                 raws.from("juju.agent_login_max_pause"),
             ),
             why: "each login pauses for a random time between the two",
+        })
+    }
+
+    /// Checks that `listen` serves only local trials.
+    pub(super) fn check_listen(&self, raws: &RawSettings, dev: bool) -> Result<(), ConfigError> {
+        let Some(listen) = self.listen else { return Ok(()) };
+        if dev && self.enabled && listen.ip().is_loopback() {
+            return Ok(());
+        }
+        Err(ConfigError::Conflict {
+            rule: "juju.listen needs --dev, juju.enabled and a loopback address".to_owned(),
+            values: format!("juju.listen is {listen}{}", raws.from("juju.listen")),
+            why: "it is only for local trials; a member with tls.cert serves Juju's API on its client port",
         })
     }
 
@@ -133,6 +150,7 @@ mod tests {
             ("ping_timeout = \"0s\"", "from 1ms to 24h"),
             ("enabled = \"yes\"", "true or false"),
             ("load_test_any_holder = true", "juju.load_test_any_holder needs --dev"),
+            ("enabled = true\nlisten = \"127.0.0.1:17070\"", "juju.listen needs --dev"),
             ("agent_ratelimit_maxx = 1", "did you mean \"juju.agent_ratelimit_max\"?"),
         ];
         for (line, expected) in cases {

@@ -152,6 +152,9 @@ keys! {
          peer host, with this member's etcd port.";
     "juju.enabled" = Fixed(r#"false"#): "If true, the client port also serves Juju agents as Juju 2.5 does, over WebSockets at \
          /model/UUID/api, /api and /. Default false.";
+    "juju.listen" = Varies(r#""127.0.0.1:17070""#): "A second address for Juju's API, as ADDRESS:PORT on loopback. It always has TLS, which Juju's Go \
+         clients need: with tls.cert if that is set, and otherwise with a self-signed certificate. Requires \
+         --dev and juju.enabled. Default: none.";
     "juju.agent_ratelimit_max" = Fixed(r#"10"#): "The burst size for logins of Juju agents, or 0 for no limit. Further agents are asked to try \
          again; users are never limited. Reloaded on SIGHUP. Default 10, as in Juju.";
     "juju.agent_ratelimit_rate" = Fixed(r#""250ms""#): "The interval at which juju.agent_ratelimit_max admits one more login, 1ms to 1m. Reloaded on \

@@ -11,7 +11,7 @@ type Rule = fn(&Config, &RawSettings) -> Result<(), ConfigError>;
 
 /// Each rule, with the keys that it involves. A violation is reported at the location of the first
 /// key that has a value.
-const RULES: [(&[&str], Rule); 10] = [
+const RULES: [(&[&str], Rule); 11] = [
     (&["session.dead_after", "session.ping_every"], pings),
     (&["audit.lease_log", "audit.file"], logs),
     (&["peer.voters", "cluster", "member"], voters),
@@ -20,6 +20,7 @@ const RULES: [(&[&str], Rule); 10] = [
         config.juju.check_pauses(raws)
     }),
     (&["juju.load_test_any_holder"], |config, raws| config.juju.check_load_test(raws, config.dev)),
+    (&["juju.listen", "juju.enabled"], |config, raws| config.juju.check_listen(raws, config.dev)),
     (&["listen", CLIENT_TLS[0], CLIENT_TLS[1], CLIENT_TLS[2], "insecure_plain_listener"], |config, _| {
         reach(config, "listen", config.listen, config.tls.is_some())
     }),

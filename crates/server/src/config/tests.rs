@@ -420,6 +420,10 @@ fn printed_defaults_match_the_real_defaults() {
     let (of_store, of_raft): (Vec<&str>, Vec<&str>) =
         all.lines().partition(|line| line.starts_with("store.url") || line.starts_with("peer.advertise"));
     assert!(folder.load(&of_store.join("\n")).unwrap().store.is_some());
+    let (of_dev, of_raft): (Vec<&str>, Vec<&str>) =
+        of_raft.into_iter().partition(|line| line.starts_with("juju.listen"));
+    let file = Some(folder.file(of_dev.join("\n")));
+    assert!(load(Flags { config: file, juju: true, ..dev() }, &[]).unwrap().juju.listen.is_some());
     let config = folder.load(&of_raft.join("\n")).unwrap();
     assert_eq!((config.data, config.member), (folder.0.path().join("tenure-data"), Some(1)));
     assert!(KEYS.iter().all(|setting| all.contains(&format!("\n{} = ", setting.key))));

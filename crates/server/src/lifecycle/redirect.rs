@@ -28,6 +28,9 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState, replica: Ha
         let status = protocols.service.status();
         protocols.service.run_upkeep(&status);
         protocols.monitor.run_upkeep(&status);
+        if let Some(juju) = &protocols.juju {
+            juju.run_upkeep(&status, &protocols.sessions);
+        }
         let going = match status.trouble {
             // New sessions may stay, because the member still serves stale reads.
             Some(replica::Unavailable::Behind) => {

@@ -27,6 +27,7 @@ use crate::identity::{AccessControl, Audit};
 use crate::lease_log::{BOUNDS, LeaseLog};
 use crate::loss_log::LossLog;
 use crate::metrics::{BackupState, DiskProbe, Resources};
+use crate::protocols::juju::{JujuState, Listeners};
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
@@ -68,10 +69,12 @@ impl Server {
         let system = |what| move |error| ServeError::System { what, error };
         let runtime = super::client_threads::runtime().map_err(system("creating the runtime for clients"))?;
         let Certificates { client: tls, peer: peer_tls, all: certificates } = Certificates::load(config)?;
-        let (listener, etcd_listener) = {
-            let _runtime = runtime.enter();
-            (listen_for_clients(config)?, config.etcd_listen.map(listen_for_etcd).transpose()?)
-        };
+        let in_runtime = runtime.enter();
+        let listener = listen_for_clients(config)?;
+        let etcd_listener = config.etcd_listen.map(|at| listen_at("etcd.listen", at)).transpose()?;
+        let juju_listener = config.juju.listen.map(|at| listen_at("juju.listen", at)).transpose()?;
+        drop(in_runtime);
+        let juju_address = juju_listener.as_ref().map(|(_, address)| *address);
         let etcd_address = etcd_listener.as_ref().map(|(_, address)| *address);
         let address = listener.local_addr().map_err(system("reading the listener's address"))?;
         // The ports are bound first, so that no data folder or schema is created if one is in use.
@@ -137,14 +140,15 @@ impl Server {
             service,
             sessions: Arc::new(Registry::default()),
             times: times(config),
-            juju: protocols::juju::JujuState::open(&config.juju),
+            juju: JujuState::open(&config.juju, Listeners { clients: address, dedicated: juju_address }),
             managed: (config.managed.is_some() && config.authenticates()).then(|| Arc::new(config.clone())),
             stop: stopping.clone(),
         });
         let names = protocols::origin::AllowedHosts::of(address, tls.is_some());
         let key_exchange = start_key_exchange(&runtime, config, &protocols.service);
         let ticket_keys = key_exchange.as_ref().map(|exchange| Arc::clone(&exchange.keys));
-        let handshakes = tls.clone().map(|tls| Arc::new(Handshakes::new(tls, ticket_keys, counters)));
+        let handshakes =
+            tls.clone().map(|tls| Arc::new(Handshakes::new(tls, ticket_keys, Arc::clone(&counters))));
         let router = protocols::router(protocols.clone(), names);
         let connection_admission = ConnectionAdmission::new(
             Arc::clone(&gate),
@@ -161,6 +165,20 @@ impl Server {
                 protocols::etcd_port::router(&runtime, config, address, &protocols, replica.handle());
             runtime.spawn(accept(listener, router, connection_admission.for_etcd(), stopping.clone()));
         }
+        if let Some((listener, _)) = juju_listener {
+            let admission = connection_admission
+                .for_juju(counters)
+                .map_err(system("creating the certificate of juju.listen"))?;
+            runtime.spawn(accept(
+                listener,
+                protocols::juju_router(protocols.clone()),
+                admission,
+                stopping.clone(),
+            ));
+        }
+        if let Some(juju) = protocols.juju.clone() {
+            runtime.spawn(juju.follow_members(Arc::clone(&protocols.service)));
+        }
         runtime.spawn(accept(listener, router, connection_admission, stopping));
         runtime.spawn(redirect_while_unhealthy(protocols.clone(), replica.handle()));
         if let Some(queries) = replica.queries.take() {
@@ -169,6 +187,7 @@ impl Server {
         tracing::info!(
             %address,
             etcd = etcd_address.map(tracing::field::display),
+            juju = juju_address.map(tracing::field::display),
             peers = peer_address.map(tracing::field::display),
             cluster = format!("{:032x}", identity.cluster),
             member = identity.member,
@@ -303,10 +322,10 @@ fn listen_for_clients(config: &Config) -> Result<TcpListener, ServeError> {
     bound.map_err(|error| ServeError::Listen { listener: "listen", address: config.listen, error })
 }
 
-/// Binds the etcd port, and returns its actual address.
-fn listen_for_etcd(address: SocketAddr) -> Result<(TcpListener, SocketAddr), ServeError> {
+/// Binds the port of the setting `key`, and returns its actual address.
+fn listen_at(key: &'static str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), ServeError> {
     let bound = bind(address).and_then(|listener| listener.local_addr().map(|actual| (listener, actual)));
-    bound.map_err(|error| ServeError::Listen { listener: "etcd.listen", address, error })
+    bound.map_err(|error| ServeError::Listen { listener: key, address, error })
 }
 
 /// Starts to maintain the keys of session tickets, if the client port resumes TLS sessions.

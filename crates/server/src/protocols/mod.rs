@@ -57,3 +57,10 @@ pub(crate) fn router(protocols: RouterState, names: origin::AllowedHosts) -> Rou
         .merge(juju.layer(from_fn_with_state(juju_gate, gate::guard)))
         .with_state(protocols)
 }
+
+/// The routes of the port `juju.listen`, which always has TLS.
+pub(crate) fn juju_router(protocols: RouterState) -> Router {
+    let service = Arc::clone(&protocols.service);
+    let gate = gate::Gate { service, names: origin::AllowedHosts::Any, authenticates: false };
+    juju::dedicated_routes().layer(from_fn_with_state(gate, gate::guard)).with_state(protocols)
+}

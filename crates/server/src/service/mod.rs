@@ -50,8 +50,9 @@ use std::time::{Duration, Instant};
 
 use api::calls::{Call, Reply};
 use api::wire::{Code, Problem, Welcome};
-use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Ttl};
-use replica::{Proposal, Status};
+use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Time, Ttl};
+use replica::{MemberView, Proposal, Status};
+use serde::de::DeserializeOwned;
 
 pub(crate) use authentication::{ended_credential, refused_credential, unauthenticated};
 pub(crate) use backend::Backend;
@@ -76,7 +77,7 @@ pub(crate) use rights::lookup_rate_exceeded;
 
 use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
-use crate::metrics::RequestMetrics;
+use crate::metrics::{QueryError, RequestMetrics};
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
@@ -198,6 +199,29 @@ impl Service {
     /// The member's status.
     pub(crate) fn status(&self) -> Status {
         self.backend.status()
+    }
+
+    /// The lease time of this member's table.
+    pub(crate) fn lease_time(&self) -> Time {
+        let mut now = Time::ZERO;
+        self.backend.peek(&mut |table, _| now = table.now());
+        now
+    }
+
+    /// The other members, according to the applied entries.
+    pub(crate) fn other_members(&self) -> Vec<MemberView> {
+        let mut members = self.backend.members();
+        members.retain(|member| member.id != self.welcome.member);
+        members
+    }
+
+    /// Sends a query to another member.
+    pub(crate) async fn query_member<T: DeserializeOwned>(
+        &self,
+        member: u64,
+        query: &PeerQuery,
+    ) -> Result<T, QueryError> {
+        self.peers.query(member, query).await
     }
 
     /// Whether the load is so high that new connections must be paced.

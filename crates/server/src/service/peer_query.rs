@@ -41,6 +41,8 @@ pub(crate) enum PeerQuery {
     TokenUsage,
     /// The response has the number of standbys at the member, for each namespace and name.
     Standbys(Vec<(String, String)>),
+    /// The response has the addresses at which the member serves Juju's API, or is null.
+    JujuListeners,
 }
 
 /// A list of queues, limited to the leases that its caller may see.

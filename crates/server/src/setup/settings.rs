@@ -16,11 +16,12 @@ use crate::os::files;
 pub(crate) const SAVED_EXTENSION: &str = "toml";
 
 /// The settings and tables that describe one machine, or that are set from the effective values.
-const LOCAL: [&str; 12] = [
+const LOCAL: [&str; 13] = [
     "member",
     "data",
     "listen",
     "peer",
+    "juju.listen",
     "backup",
     "audit.file",
     "audit.lease_log",

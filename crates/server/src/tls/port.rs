@@ -1,10 +1,12 @@
 //! Builds the rustls configuration of a listening port from its files.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use input::certificate::first_expiry;
-use rustls::pki_types::CertificateDer;
+use rcgen::{CertificateParams, KeyPair};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::{Error, ServerConfig, version};
@@ -47,6 +49,33 @@ pub(crate) struct ClientCertificate {
 }
 
 impl ClientPort {
+    /// A configuration with a new certificate that has no CA. It asks clients for none.
+    ///
+    /// # Errors
+    /// The key or the certificate could not be generated.
+    pub(crate) fn self_signed() -> io::Result<ClientPort> {
+        let key = KeyPair::generate().map_err(io::Error::other)?;
+        let params = CertificateParams::new(["localhost".to_owned()]);
+        let cert = params.and_then(|params| params.self_signed(&key)).map_err(io::Error::other)?;
+        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        let config = ServerConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&version::TLS13])
+            .and_then(|builder| {
+                builder.with_no_client_auth().with_single_cert(vec![cert.der().clone()], key)
+            });
+        let mut config = config.map_err(io::Error::other)?;
+        config.send_tls13_tickets = 0;
+        Ok(ClientPort {
+            config: Arc::new(config),
+            verifier: Arc::new(NoClientAuth),
+            authorities: Fingerprint::of(&[]),
+            issuers: Authorities::default(),
+            client_cas: Anchors::new(),
+            binding_cas: Vec::new(),
+            until: u64::MAX,
+        })
+    }
+
     /// Reads a chain that a handshake with this configuration has verified.
     pub(crate) fn identify(&self, chain: &[CertificateDer<'_>]) -> Option<ClientCertificate> {
         let leaf = Leaf::read(chain.first()?).ok()?;

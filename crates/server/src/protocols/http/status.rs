@@ -107,6 +107,9 @@ pub(crate) async fn answer_queries(
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
             Ok(PeerQuery::Queues(query)) => serde_json::to_vec(&protocols.service.local_queues(query)),
             Ok(PeerQuery::Standbys(leases)) => serde_json::to_vec(&protocols.service.standbys.of(&leases)),
+            Ok(PeerQuery::JujuListeners) => {
+                serde_json::to_vec(&protocols.juju.as_ref().map(|it| it.listeners()))
+            }
             Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.monitor.local_samples()),
             Ok(PeerQuery::TokenUsage) => {
                 serde_json::to_vec(&protocols.service.access_control.token_usage.report())

@@ -1,24 +1,26 @@
 //! Implements the `juju` crate's service trait for one connection.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
 
 use api::calls::{Call, Reply};
 use api::wire::{Code, Problem, Wait};
-use futures_util::FutureExt as _;
-use futures_util::task::AtomicWaker;
 use juju::apiserver::{self, Change, LoginError};
-use lease::Role;
-use tokio::sync::{Notify, oneshot};
+use lease::{CLAMP, DEADLINE_DEFAULT, Role};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
 
-use super::throttle::{LoginLimiter, LoginPermit};
+use super::close_signal::CloseSignal;
+use super::directory::Port;
+use super::retry::{Backoff, is_failover, through_failover};
+use super::state::JujuState;
+use super::throttle::LoginPermit;
 use crate::connection_limit::Permit;
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::respond::CancelGuard;
-use crate::protocols::session::{Disconnect, GoAway, SessionGuard};
+use crate::protocols::session::SessionGuard;
 use crate::protocols::{Registry, RouterState};
 use crate::service::{NamedClaim, Service, stopping, unanswered};
 
@@ -29,7 +31,8 @@ const CLAIM_ATTEMPTS: usize = 3;
 pub(super) struct JujuService {
     service: Arc<Service>,
     sessions: Arc<Registry>,
-    limiter: Arc<LoginLimiter>,
+    shared: Arc<JujuState>,
+    port: Port,
     peer: Option<SocketAddr>,
     permit: Option<Arc<Permit>>,
     pub(super) close_signal: Arc<CloseSignal>,
@@ -41,17 +44,18 @@ pub(super) struct JujuService {
 impl JujuService {
     pub(super) fn new(
         state: &RouterState,
-        limiter: Arc<LoginLimiter>,
+        shared: Arc<JujuState>,
+        port: Port,
         peer: Option<SocketAddr>,
         permit: Option<Arc<Permit>>,
     ) -> Self {
         let (service, sessions) = (Arc::clone(&state.service), Arc::clone(&state.sessions));
-        let close_signal = Arc::new(CloseSignal::default());
+        let close_signal = Arc::new(CloseSignal::new());
         // A placeholder until login, used only to register the connection. No operation is executed
         // for this caller.
         let anonymous = Arc::new(Caller::new(Principal::anyone(), peer));
         let registration = Mutex::new(sessions.join(Arc::clone(&close_signal) as _, &anonymous));
-        JujuService { service, sessions, limiter, peer, permit, close_signal, registration }
+        JujuService { service, sessions, shared, port, peer, permit, close_signal, registration }
     }
 
     /// Registers the connection under the principal that logged in.
@@ -60,16 +64,103 @@ impl JujuService {
         let caller = Arc::new(self.service.access_control.admit(principal, self.peer));
         if self.permit.as_ref().is_some_and(|permit| permit.assign(&caller).is_err()) {
             self.service.requests.count_rejection(Code::Overloaded);
-            self.close_signal.drain(&GoAway::Now("too many connections".into()));
+            self.close_signal.set();
             return Err(LoginError::Unavailable);
         }
         let registration = self.sessions.join(Arc::clone(&self.close_signal) as _, &caller);
         *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
         // The token may have been revoked between authentication and registration.
         if !self.service.access_control.is_authenticated(&caller) {
-            self.close_signal.drain(&GoAway::Unauthenticated);
+            self.close_signal.set();
         }
         Ok((caller, role))
+    }
+
+    /// Authenticates a token. Only the leader can tell whether an unknown token is new, so this
+    /// waits out a failover.
+    async fn authenticate(&self, token: &str) -> Result<Arc<Principal>, AuthError> {
+        let attempts = async {
+            let mut backoff = Backoff::new();
+            loop {
+                match by_token(&self.service, token, self.peer).await {
+                    Err(AuthError::NotYet) => {}
+                    result => return result,
+                }
+                // Each attempt counts against the rate limit of lookups, so none is made in vain.
+                loop {
+                    if !backoff.pause(&self.close_signal).await {
+                        return Err(AuthError::NotYet);
+                    }
+                    if self.service.status().trouble.is_none() {
+                        break;
+                    }
+                }
+            }
+        };
+        timeout(self.shared.outage.patience, attempts).await.unwrap_or(Err(AuthError::NotYet))
+    }
+
+    async fn claim_once(&self, caller: &Arc<Caller>, claim: &NamedClaim) -> Result<(), Problem> {
+        for attempt in 0..CLAIM_ATTEMPTS {
+            // The previous attempt was based on stale local state. A read barrier brings that state
+            // up to date.
+            if attempt > 0 {
+                self.service.barrier().await?;
+            }
+            match self.service.execute(caller, self.service.by_name(caller, claim)).await {
+                Reply::Error(problem) if is_overtaken(&problem) => {
+                    self.service.requests.count_rejection(problem.code);
+                }
+                Reply::Error(problem) => return Err(problem),
+                Reply::Granted(_) => return Ok(()),
+                _ => break,
+            }
+        }
+        Err(Problem::new(Code::Late, "the lease changed during the claim; nothing was done"))
+    }
+
+    async fn wait_once(&self, caller: &Arc<Caller>, wait: &Wait) -> Reply {
+        let (sender, result) = oneshot::channel();
+        let _guard = match self.service.wait(caller, wait, sender) {
+            Ok((waiting, _)) => CancelGuard(waiting),
+            Err(problem) => return Reply::Error(problem),
+        };
+        let result = tokio::select! {
+            result = result => result,
+            () = self.close_signal.wait() => return Reply::Error(stopping()),
+        };
+        result.map_or_else(|_| Reply::Error(unanswered(false)), |done| done.reply(&mut rand::random))
+    }
+
+    /// Executes an idempotent call, and returns once none of its attempts can still take effect.
+    /// Otherwise a delayed unpin could remove the client's next pin.
+    async fn execute_settled(&self, caller: &Arc<Caller>, call: &Call) -> Result<Reply, Problem> {
+        // The lease time, in nanoseconds, from which the table refuses all unanswered attempts.
+        let settled_at = AtomicU64::new(0);
+        let attempt = || async {
+            let problem = match self.service.execute(caller, call.clone()).await {
+                Reply::Error(problem) => problem,
+                reply => return Ok(reply),
+            };
+            if problem.code == Code::Unknown {
+                // A leader's clock is at most one clamp ahead of its table, and the attempt
+                // expires one clamp after its deadline.
+                let expiry = self.service.lease_time().after(CLAMP).after(DEADLINE_DEFAULT).after(CLAMP);
+                settled_at.fetch_max(expiry.as_nanos() + 1, Ordering::Relaxed);
+            }
+            Err(problem)
+        };
+        let mut backoff = Backoff::new();
+        loop {
+            let result = through_failover(&self.shared.outage, &self.close_signal, &attempt).await;
+            if self.service.lease_time().as_nanos() >= settled_at.load(Ordering::Relaxed) {
+                return result;
+            }
+            // The clock of an idle table stands still. Each repetition advances it.
+            if result.is_err() || !backoff.pause(&self.close_signal).await {
+                return Err(unanswered(true));
+            }
+        }
     }
 }
 
@@ -78,7 +169,7 @@ impl apiserver::Service for JujuService {
     type LoginPermit = LoginPermit;
 
     async fn admit_login(&self) -> Option<LoginPermit> {
-        let result = self.limiter.try_admit(Instant::now(), rand::random());
+        let result = self.shared.limiter.try_admit(std::time::Instant::now(), rand::random());
         let pause = result.as_ref().map_or_else(|rejection| rejection.pause, |permit| permit.pause);
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
@@ -94,7 +185,7 @@ impl apiserver::Service for JujuService {
         if self.service.access_control.is_open() {
             return self.register(Principal::anyone());
         }
-        let cause = match by_token(&self.service, token, self.peer).await {
+        let cause = match self.authenticate(token).await {
             Ok(principal) => {
                 let Principal { name, role, namespace, .. } = &*principal;
                 if accepts(apiserver::Principal { name, role: *role, namespace: namespace.as_deref() }) {
@@ -143,37 +234,35 @@ impl apiserver::Service for JujuService {
         ttl_ms: u64,
     ) -> Result<(), Problem> {
         let claim = NamedClaim { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
-        for attempt in 0..CLAIM_ATTEMPTS {
-            // The previous attempt was based on stale local state. A read barrier brings that state
-            // up to date.
-            if attempt > 0 && self.service.barrier().await.is_err() {
-                break;
-            }
-            match self.call(caller, self.service.by_name(caller, &claim)).await {
-                Reply::Error(problem) if is_overtaken(&problem) => {}
-                Reply::Error(problem) => return Err(problem),
-                Reply::Granted(_) => return Ok(()),
-                _ => break,
-            }
-        }
-        Err(Problem::new(Code::Late, "the lease changed during the claim; nothing was done"))
+        let attempt = || self.claim_once(caller, &claim);
+        let result = through_failover(&self.shared.outage, &self.close_signal, attempt).await;
+        result.inspect_err(|problem| self.service.requests.count_rejection(problem.code))
     }
 
     async fn wait(&self, caller: &Arc<Caller>, wait: Wait) -> Reply {
-        let (sender, result) = oneshot::channel();
-        let _guard = match self.service.wait(caller, &wait, sender) {
-            Ok((waiting, _)) => CancelGuard(waiting),
-            Err(problem) => return Reply::Error(problem),
-        };
-        let result = tokio::select! {
-            result = result => result,
-            () = self.close_signal.wait() => return Reply::Error(stopping()),
-        };
-        result.map_or_else(|_| Reply::Error(unanswered(false)), |done| done.reply(&mut rand::random))
+        let began = Instant::now();
+        let outage = &self.shared.outage;
+        let mut backoff = Backoff::new();
+        loop {
+            match self.wait_once(caller, &wait).await {
+                Reply::Error(problem) if is_failover(&problem) => {}
+                reply => return reply,
+            }
+            let is_over = outage.is_too_long(Instant::now()) && began.elapsed() >= outage.patience;
+            if is_over || !backoff.pause(&self.close_signal).await {
+                return Reply::Error(stopping());
+            }
+        }
     }
 
-    fn call(&self, caller: &Arc<Caller>, call: Call) -> impl Future<Output = Reply> + Send {
-        self.service.execute(caller, call).inspect(|reply| self.service.requests.count_errors(reply))
+    async fn call(&self, caller: &Arc<Caller>, call: Call) -> Reply {
+        let reply = self.execute_settled(caller, &call).await.unwrap_or_else(Reply::Error);
+        self.service.requests.count_errors(&reply);
+        reply
+    }
+
+    fn other_members(&self) -> Vec<String> {
+        self.shared.directory.others(&self.service, self.port)
     }
 
     fn audit_overload(&self, caller: &Arc<Caller>, change: Change, namespace: Option<&str>) {
@@ -190,38 +279,4 @@ impl apiserver::Service for JujuService {
 /// Whether the leader refused the call because this member's view of the lease was stale.
 fn is_overtaken(problem: &Problem) -> bool {
     matches!(problem.code, Code::Lost | Code::StaleToken | Code::NotYours | Code::Late)
-}
-
-/// Asks a connection to close. It wakes the task and ends the pending waits.
-#[derive(Default)]
-pub(super) struct CloseSignal {
-    set: AtomicBool,
-    pub(super) task: AtomicWaker,
-    calls: Notify,
-}
-
-impl CloseSignal {
-    pub(super) fn is_set(&self) -> bool {
-        self.set.load(Ordering::Acquire)
-    }
-
-    /// Completes when the signal is set.
-    pub(super) async fn wait(&self) {
-        // Subscribe before checking, so that a signal in between is not missed.
-        let notified = self.calls.notified();
-        if !self.is_set() {
-            notified.await;
-        }
-    }
-}
-
-impl Disconnect for CloseSignal {
-    fn drain(&self, going: &GoAway) {
-        // Juju's API has no advisory go-away notice, so that kind is ignored.
-        if matches!(going, GoAway::Graceful(_) | GoAway::Now(_) | GoAway::Unauthenticated) {
-            self.set.store(true, Ordering::Release);
-            self.calls.notify_waiters();
-            self.task.wake();
-        }
-    }
 }

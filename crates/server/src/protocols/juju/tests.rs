@@ -30,6 +30,10 @@ struct Member {
 
 impl Member {
     fn start() -> Member {
+        Member::with_patience(PATIENCE / 2)
+    }
+
+    fn with_patience(patience: Duration) -> Member {
         let fake = Arc::new(Fake::new());
         let (stop, stopping) = tokio::sync::watch::channel(false);
         let second = Duration::from_secs(1);
@@ -40,6 +44,7 @@ impl Member {
             going_for: second,
         };
         let config = crate::Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
+        let listeners = Listeners { clients: config.listen, dedicated: None };
         let sessions = Arc::new(Registry::default());
         let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1));
         let protocols = Arc::new(crate::protocols::Protocols {
@@ -48,7 +53,7 @@ impl Member {
             service,
             sessions: Arc::clone(&sessions),
             times,
-            juju: JujuState::open(&config.juju),
+            juju: Some(Arc::new(JujuState::new(&config.juju, listeners, patience))),
             stop: stopping.clone(),
         });
         let runtime = Runtime::new().unwrap();
@@ -72,11 +77,14 @@ impl Member {
 
     /// A unit's agent.
     fn unit(&self, unit: &str) -> Agent {
+        self.agent(&format!("unit-{}", unit.replace('/', "-")))
+    }
+
+    fn agent(&self, tag: &str) -> Agent {
         let stream = TcpStream::connect(self.address).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         let url = format!("ws://{}/model/{MODEL}/api", self.address);
         let mut agent = Agent(tungstenite::client::client(url, stream).unwrap().0);
-        let tag = format!("unit-{}", unit.replace('/', "-"));
         agent.send(1, "Admin", 3, "Login", &json!({"auth-tag": tag}));
         assert!(agent.next()["error"].is_null());
         agent
@@ -146,12 +154,13 @@ fn refused(refusal: Refusal) -> Answer {
 fn replica_errors_map_to_juju_errors() {
     let member = Member::start();
     let mut agent = member.unit("mysql/0");
-    let timed_out = error("lease operation timed out", "");
+    let granted = error("", "");
     let denied = error("leadership claim denied", "leadership claim denied");
     let cases = [
-        (Answer::Unknown, &timed_out),
-        (Answer::Unavailable(Unavailable::NoLeader), &timed_out),
-        (Answer::Unavailable(Unavailable::Behind), &timed_out),
+        (Answer::Unknown, &granted),
+        (Answer::Unavailable(Unavailable::NoLeader), &granted),
+        (Answer::Unavailable(Unavailable::Behind), &granted),
+        (Answer::Unavailable(Unavailable::DiskStalled), &granted),
         (Answer::Unavailable(Unavailable::Stopping), &error("lease manager stopped", "")),
         (
             Answer::Unavailable(Unavailable::Overloaded { retry_after: lease::Ttl::from_millis(9) }),
@@ -171,7 +180,7 @@ fn replica_errors_map_to_juju_errors() {
     }
     // Repeated errors do not affect the connection.
     for (answer, expected) in
-        [(Answer::Unknown, &timed_out), (Answer::Queued { at: Reading::default() }, &denied)]
+        [(Answer::Unknown, &granted), (Answer::Queued { at: Reading::default() }, &denied)]
     {
         for _ in 0..10 {
             member.fake.answer_next(answer.clone());
@@ -191,10 +200,28 @@ fn overtaken_claim_is_retried() {
     }
 }
 
+#[test]
+fn repeated_unpin_outlasts_its_unanswered_attempt() {
+    let member = Member::start();
+    let mut machine = member.agent("machine-0");
+    member.fake.answer_next(Answer::Unknown);
+    let params = json!({"applications": ["mysql"]});
+    machine.send(2, "LeadershipPinning", 1, "UnpinMachineApplications", &params);
+    let response = std::thread::spawn(move || machine.next());
+    let mut passed = Duration::ZERO;
+    while !response.is_finished() {
+        std::thread::sleep(Duration::from_millis(20));
+        member.fake.pass(lease::Ttl::from_millis(100));
+        passed += Duration::from_millis(100);
+    }
+    assert_eq!(response.join().unwrap()["response"], json!({"results": [{"application-name": "mysql"}]}));
+    assert!(passed >= Duration::from_secs(5), "the first attempt could still apply after {passed:?}");
+}
+
 // On each connection, one claim stays pending until its timeout.
 #[test]
 fn slow_claim_times_out_without_delaying_other_calls() {
-    let member = Member::start();
+    let member = Member::with_patience(Duration::from_secs(4));
     let mut agents = ["mysql/0", "mysql/1"].map(|unit| (unit, member.unit(unit)));
     member.fake.fall_silent();
     for (unit, agent) in &mut agents {
@@ -211,7 +238,6 @@ fn slow_claim_times_out_without_delaying_other_calls() {
         agent.send(9, "Pinger", 1, "Ping", &json!({}));
         assert_eq!(agent.next(), json!({"request-id": 9, "response": {}}));
     }
-    assert_eq!(member.fake.kept().len(), 2, "a claim with an unknown outcome is not retried");
 }
 
 #[test]

@@ -23,6 +23,7 @@ use crate::connection_limit::ConcurrencyLimit;
 use crate::os::system;
 use crate::protocols::SessionTimeouts;
 use crate::service::Service;
+use crate::tls::HandshakeCounters;
 
 /// Unanswered keepalive probes after which a connection is closed.
 const TRIES: u32 = 3;
@@ -71,6 +72,19 @@ impl ConnectionAdmission {
     /// The admission of the etcd port, which shares the limits of the client port.
     pub(crate) fn for_etcd(&self) -> ConnectionAdmission {
         ConnectionAdmission { limits: PortLimits::ETCD, ..self.clone() }
+    }
+
+    /// The admission of the port `juju.listen`, which shares the limits of the client port. It has
+    /// TLS even if the client port has none.
+    ///
+    /// # Errors
+    /// No certificate could be generated.
+    pub(crate) fn for_juju(&self, counters: Arc<HandshakeCounters>) -> io::Result<ConnectionAdmission> {
+        let handshakes = match &self.handshakes {
+            Some(handshakes) => Arc::clone(handshakes),
+            None => Arc::new(Handshakes::self_signed(counters)?),
+        };
+        Ok(ConnectionAdmission { handshakes: Some(handshakes), ..self.clone() })
     }
 
     /// Sets the socket options. A failure only delays the detection of a dead client, so the

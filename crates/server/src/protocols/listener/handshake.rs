@@ -67,10 +67,16 @@ pub(crate) struct Handshakes {
     slots: Slots,
     within: Duration,
     slot_for: Duration,
-    port: Arc<ReloadingCert<Arc<ClientPort>>>,
+    port: PortConfig,
     /// `None` if resumption is turned off.
     ticket_keys: Option<Arc<TicketKeys>>,
     counters: Arc<HandshakeCounters>,
+}
+
+/// The source of a port's TLS configuration.
+enum PortConfig {
+    Files(Arc<ReloadingCert<Arc<ClientPort>>>),
+    SelfSigned(Arc<ClientPort>),
 }
 
 /// The step at which a handshake timed out.
@@ -85,6 +91,22 @@ enum Stage {
 impl Handshakes {
     pub(crate) fn new(
         port: Arc<ReloadingCert<Arc<ClientPort>>>,
+        ticket_keys: Option<Arc<TicketKeys>>,
+        counters: Arc<HandshakeCounters>,
+    ) -> Handshakes {
+        Handshakes::of(PortConfig::Files(port), ticket_keys, counters)
+    }
+
+    /// The handshakes of a port with a new certificate, which no client can verify.
+    ///
+    /// # Errors
+    /// The key or the certificate could not be generated.
+    pub(crate) fn self_signed(counters: Arc<HandshakeCounters>) -> std::io::Result<Handshakes> {
+        Ok(Handshakes::of(PortConfig::SelfSigned(Arc::new(ClientPort::self_signed()?)), None, counters))
+    }
+
+    fn of(
+        port: PortConfig,
         ticket_keys: Option<Arc<TicketKeys>>,
         counters: Arc<HandshakeCounters>,
     ) -> Handshakes {
@@ -146,7 +168,10 @@ impl Handshakes {
             }
             Ok(0) | Err(_) => return None,
         }
-        let port = self.port.get();
+        let port = match &self.port {
+            PortConfig::Files(files) => files.get(),
+            PortConfig::SelfSigned(port) => Arc::clone(port),
+        };
         let mut secured = match self.config(&port).and_then(|config| Stream::new(stream, config)) {
             Ok(stream) => Box::new(stream),
             Err(error) => {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use tokio::sync::Notify;
 
@@ -15,6 +16,10 @@ use crate::identity::Caller;
 pub(in crate::protocols) trait Disconnect: Send + Sync {
     /// Delivers a notice. Must not block, and may be called repeatedly.
     fn drain(&self, going: &GoAway);
+
+    /// Closes the connection if it has stayed at an isolated member since `limit`. A protocol that
+    /// obeys [`GoAway::Now`] does not need this.
+    fn close_if_opened_before(&self, _limit: Instant) {}
 }
 
 impl Disconnect for Outbox {
@@ -95,6 +100,13 @@ impl Registry {
     pub(crate) fn end_where(&self, going: &GoAway, is_over: impl Fn(&Caller) -> bool) {
         for (session, _) in self.sessions().live.values().filter(|(_, caller)| is_over(caller)) {
             session.drain(going);
+        }
+    }
+
+    /// Calls [`Disconnect::close_if_opened_before`] on all sessions.
+    pub(in crate::protocols) fn close_opened_before(&self, limit: Instant) {
+        for (session, _) in self.sessions().live.values() {
+            session.close_if_opened_before(limit);
         }
     }
 
