@@ -13,6 +13,7 @@
 //! stdin is a pipe from this process, so the members exit even if this process is killed.
 
 mod certificates;
+mod juju_ports;
 mod member;
 mod observers;
 mod plan;
@@ -66,7 +67,8 @@ pub(crate) struct DevCluster {
     /// Also serve etcd's v3 API, on a third port of each member.
     #[arg(long)]
     etcd: bool,
-    /// Also serve Juju agents, without a rate limit on logins.
+    /// Also serve Juju agents, without a rate limit on logins. Member N also gets a TLS port for
+    /// them, at 127.0.0.N:17070 if that is free.
     #[arg(long)]
     juju: bool,
     /// With --juju: let any agent claim for any holder, for load tests.
@@ -188,6 +190,9 @@ impl Cluster<'_> {
             if let Some(ca) = self.plan.client_ca() {
                 say(format!("export ETCDCTL_CACERT={}", quoted_path(&ca)));
             }
+        }
+        if let Some(flags) = self.plan.juju_ports.flags() {
+            say(format!("For Juju's leadershipclaimer, with TLS: {flags}"));
         }
         say(match self.running.len() {
             1 => "Press Ctrl-C to stop the member.",

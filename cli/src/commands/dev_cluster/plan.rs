@@ -10,6 +10,7 @@ use tenure_client::Tls;
 use tokio::net::TcpSocket;
 
 use super::certificates;
+use super::juju_ports::JujuPorts;
 use super::member::Member;
 use super::ports::{DefaultPorts, reserve};
 use crate::exit::{Failure, quoted};
@@ -50,7 +51,9 @@ pub(super) struct Plan {
     extra_settings: String,
     /// Whether the members serve etcd's API. If so, each has a port for it.
     serves_etcd: bool,
-    /// The reservations of all ports.
+    /// Empty without `--juju`.
+    pub(super) juju_ports: JujuPorts,
+    /// The reservations of all other ports.
     _ports: Vec<TcpSocket>,
     _default_ports: Option<DefaultPorts>,
 }
@@ -113,9 +116,22 @@ impl Plan {
         if !crate::system::SHARES_BOUND_PORTS {
             ports.clear();
         }
+        let juju_ports = if options.juju {
+            JujuPorts::reserve(manifest.members.len() as u8, options.prefers_default_port)
+        } else {
+            JujuPorts::default()
+        };
         let (extra_settings, serves_etcd) = (options.juju(), options.etcd);
-        let plan =
-            Plan { folder, shown, manifest, extra_settings, serves_etcd, _ports: ports, _default_ports };
+        let plan = Plan {
+            folder,
+            shown,
+            manifest,
+            extra_settings,
+            serves_etcd,
+            juju_ports,
+            _ports: ports,
+            _default_ports,
+        };
         plan.write().map_err(failed)?;
         Ok(plan)
     }
@@ -206,6 +222,10 @@ impl Plan {
         let etcd = member.etcd_clients.filter(|_| self.serves_etcd).map_or(String::new(), |address| {
             format!("etcd.listen = \"{address}\"\netcd.client_urls = \"{}\"\n", self.etcd_urls())
         });
+        let juju = self
+            .juju_ports
+            .of(member)
+            .map_or(String::new(), |address| format!("juju.listen = \"{address}\"\n"));
         let begins = if member.observer {
             "peer.join = true".to_owned()
         } else {
@@ -213,7 +233,7 @@ impl Plan {
         };
         Ok(format!(
             "# Member {} of a cluster run by `tenure dev-cluster`, which rewrites this file at each start.\n\
-             data = {}\nlisten = \"{}\"\ncluster = \"{}\"\nmember = {}\npeer.listen = \"{}\"\n{begins}\n{certificates}{etcd}{}",
+             data = {}\nlisten = \"{}\"\ncluster = \"{}\"\nmember = {}\npeer.listen = \"{}\"\n{begins}\n{certificates}{etcd}{juju}{}",
             member.id,
             // A JSON string is also a valid TOML string.
             serde_json::to_string(data)?,

@@ -29,7 +29,11 @@ impl DefaultPorts {
 
 /// Reserves a local port, or any free port if `port` is 0.
 pub(super) fn reserve(port: u16) -> Result<(SocketAddr, TcpSocket), Failure> {
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    reserve_at(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
+}
+
+/// Like [`reserve`], for any local address.
+pub(super) fn reserve_at(address: SocketAddr) -> Result<(SocketAddr, TcpSocket), Failure> {
     let take = || {
         let socket = TcpSocket::new_v4()?;
         socket.set_reuseaddr(true)?;

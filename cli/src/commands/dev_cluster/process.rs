@@ -2,6 +2,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader};
+use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
@@ -41,6 +42,9 @@ pub(super) struct MemberOutput {
     /// The URL of its etcd port, if that is on.
     #[serde(skip_serializing_if = "Option::is_none")]
     etcd: Option<String>,
+    /// The address of its TLS port for Juju's clients, if that is on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    juju: Option<SocketAddr>,
 }
 
 impl MemberProcess {
@@ -109,7 +113,13 @@ impl MemberProcess {
 
     pub(super) fn shown(&self, plan: &Plan) -> MemberOutput {
         let member = Member { etcd_clients: None, ..self.member };
-        MemberOutput { member, pid: self.pid(), data: plan.data(member), etcd: plan.etcd_url(self.member) }
+        MemberOutput {
+            member,
+            pid: self.pid(),
+            data: plan.data(member),
+            etcd: plan.etcd_url(self.member),
+            juju: plan.juju_ports.of(member),
+        }
     }
 
     /// The exit status, if the process has exited.
