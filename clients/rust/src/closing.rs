@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 use crate::clock::millis;
 
-/// How long closing waits for them. Their leases are then left to expire.
+/// How long closing waits for them. The session then stays open in the background until they end.
 const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
@@ -48,20 +48,24 @@ impl Closing {
         self.until(|| self.is_requested()).await;
     }
 
-    /// Asks the registered calls to end, and waits for them.
-    pub(crate) async fn request(&self) {
+    /// Asks the registered calls to end, and waits for them. Returns false if some outlast the wait.
+    pub(crate) async fn request(&self) -> bool {
         self.is_requested.store(true, Ordering::SeqCst);
         self.changed.notify_waiters();
-        let ended = self.until(|| self.registered.load(Ordering::SeqCst) == 0);
         let finish_within = Duration::from_millis(self.finish_within_ms.load(Ordering::SeqCst));
         // The timer is created only if it is needed, so that other programs can close a session
         // outside the runtime.
         let timeout = async { tokio::time::sleep(finish_within + STEP_DOWN_TIMEOUT).await };
         tokio::select! {
             biased;
-            () = ended => {}
-            () = timeout => {}
+            () = self.ended() => true,
+            () = timeout => false,
         }
+    }
+
+    /// Resolves when no registration is left. Only a request makes it notice that.
+    pub(crate) async fn ended(&self) {
+        self.until(|| self.registered.load(Ordering::SeqCst) == 0).await;
     }
 
     async fn until(&self, condition: impl Fn() -> bool) {

@@ -51,6 +51,8 @@ pub(crate) enum Command {
     Reserve { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// No caller has this locally expired grant any more.
     Forget { token: u64 },
+    /// End all waits, and take no more leases. The session stays open for work that outlasts its close.
+    Linger { done: oneshot::Sender<()> },
     /// Close the session.
     Close { done: oneshot::Sender<()> },
 }

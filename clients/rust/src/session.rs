@@ -279,13 +279,20 @@ impl Session {
     ///
     /// It first cancels each [`Job`](crate::Job) and [`Election::lead`](crate::Election::lead), and
     /// gives them up to 3 s to end their work and to release their leases.
-    /// [`Schedule::finish_within`](crate::Schedule::finish_within) adds to that time.
+    /// [`Schedule::finish_within`](crate::Schedule::finish_within) adds to that time. If some work takes
+    /// longer, the session keeps extending its leases in the background until that work ends.
     pub async fn close(self) {
-        if !self.shared.mailbox.origin.is_inherited() {
-            self.shared.closing.request().await;
-        }
         let (done, closed) = oneshot::channel();
-        self.shared.mailbox.post(Command::Close { done });
+        let (mailbox, closing) = (self.shared.mailbox.clone(), self.shared.closing.clone());
+        if mailbox.origin.is_inherited() || closing.request().await {
+            mailbox.post(Command::Close { done });
+        } else {
+            mailbox.post(Command::Linger { done });
+            tokio::spawn(async move {
+                closing.ended().await;
+                mailbox.close();
+            });
+        }
         let _ = closed.await;
     }
 

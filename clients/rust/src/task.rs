@@ -63,6 +63,8 @@ pub(crate) struct Task {
     /// Inputs that arose from an effect or a write. All others go to the state machine at once.
     inputs: VecDeque<Input>,
     alarm: Alarm,
+    /// Whether the session is closed for everything but the work that still has leases.
+    is_lingering: bool,
     shutdown: Option<Shutdown>,
 }
 
@@ -116,6 +118,7 @@ impl Task {
             feeds: BTreeMap::new(),
             inputs: VecDeque::new(),
             alarm: Alarm::default(),
+            is_lingering: false,
             shutdown: None,
         }
     }
@@ -123,7 +126,7 @@ impl Task {
     fn read_commands(&mut self, cx: &mut Context<'_>) {
         let Queue { commands, closed } = self.mailbox.take();
         for command in commands {
-            let input = self.accept(command);
+            let input = self.accept(command, cx);
             self.step(input, cx);
         }
         if closed {
@@ -133,8 +136,14 @@ impl Task {
     }
 
     /// Records who waits for a command, and returns its input for the state machine.
-    fn accept(&mut self, command: Command) -> Input {
+    fn accept(&mut self, command: Command, cx: &mut Context<'_>) -> Input {
         match command {
+            command if self.is_lingering && shutdown::needs_open_session(&command) => {
+                if let Command::Ask { answer, .. } = command {
+                    drop(answer.send(Err(Error::Unavailable(Unavailable::Closed))));
+                }
+                Input::Wake
+            }
             Command::Ask { op, mut ask, mode, ends, answer } => {
                 self.supply_instances(op, &mut ask, mode);
                 self.add_caller(op, Caller { answer, new_grants: NewGrants::of(&ask), mode });
@@ -163,6 +172,11 @@ impl Task {
             }
             Command::Forget { token } => {
                 self.machine.forget_lapsed(token);
+                Input::Wake
+            }
+            Command::Linger { done } => {
+                self.linger(cx);
+                drop(done);
                 Input::Wake
             }
             Command::Close { done } => {
@@ -204,11 +218,12 @@ impl Task {
         is_enabled.then(|| self.rejections.problem(&self.endpoints, self.machine.cluster()))?
     }
 
-    fn fail_waiting_calls(&mut self, problem: &wire::Problem, cx: &mut Context<'_>) {
+    /// `None` stands for the close of the session.
+    fn fail_waiting_calls(&mut self, problem: Option<&wire::Problem>, cx: &mut Context<'_>) {
         let waiting = self.answers.iter().filter(|(_, caller)| caller.mode != CallMode::Immediate);
         let mut effects = Vec::new();
         for op in waiting.map(|(op, _)| op).chain(self.feeds.keys()) {
-            self.machine.fail(self.now, *op, problem.clone(), &mut effects);
+            self.machine.fail(self.now, *op, problem.cloned(), &mut effects);
         }
         for effect in effects {
             self.carry_out(effect, cx);
@@ -287,7 +302,7 @@ impl Task {
             self.take_cluster();
         }
         if may_reject && let Some(problem) = self.rejection() {
-            self.fail_waiting_calls(&problem, cx);
+            self.fail_waiting_calls(Some(&problem), cx);
         }
     }
 

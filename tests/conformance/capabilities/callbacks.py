@@ -34,7 +34,7 @@ async def close_cancels_a_callback_and_releases_after_it(trial: Trial) -> None:
 
 
 @row("close", except_for=["rust"])
-async def close_leaves_the_lease_of_a_slow_callback_to_expire(trial: Trial) -> None:
+async def close_does_not_free_the_lease_of_a_slow_callback(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
     calls = await start_callbacks(trial, client, LONG_TTL_MS)
     began = time.monotonic()

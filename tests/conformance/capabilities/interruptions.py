@@ -103,7 +103,7 @@ async def close_releases_when_the_work_has_ended(trial: Trial) -> None:
 
 
 @row("close")
-async def close_leaves_the_leases_of_slow_work_to_expire(trial: Trial) -> None:
+async def close_does_not_free_the_leases_of_slow_work(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
     jobs = await start_jobs(trial, client, linger_ms=LONG_TTL_MS)
     lead = client.ask("lead", linger_ms=LONG_TTL_MS)
@@ -118,7 +118,7 @@ async def close_leaves_the_leases_of_slow_work_to_expire(trial: Trial) -> None:
         assert job.call.events == [{"cancelled": job.token}]
 
 
-@row("close", except_for=["rust"])
+@row("close")
 async def work_that_outlasts_a_close_keeps_its_grants(trial: Trial) -> None:
     ttl_ms = 12_000
     client = await trial.new_client(trial.home.endpoint)

@@ -215,20 +215,20 @@ impl Machine {
         })
     }
 
-    /// Ends a caller's request with `problem`, because waiting cannot help. The outcome is unknown
-    /// if an earlier attempt may have taken effect.
+    /// Ends a caller's request with `problem`, because waiting cannot help, or without one as closed.
+    /// The outcome is unknown if an earlier attempt may have taken effect.
     pub(crate) fn fail(
         &mut self,
         now: Instant,
         id: OpId,
-        problem: Problem,
+        problem: Option<Problem>,
         effects: &mut Vec<steps::Effect>,
     ) {
         std::mem::swap(&mut self.out, effects);
         let call = self.hold_alls.get(&id).map_or(Some(id), |request| request.call);
         let error = match call.and_then(|call| op::in_doubt(self.ops.get(&call)?)) {
-            Some(unknown) => Error::Unknown(Unknown { last: Some(problem), ..unknown }),
-            None => Error::Refused(problem),
+            Some(unknown) => Error::Unknown(Unknown { last: problem, ..unknown }),
+            None => problem.map_or(Error::Unavailable(crate::Unavailable::Closed), Error::Refused),
         };
         if self.hold_alls.contains_key(&id) {
             self.fail_hold_all(now, id, Err(error));

@@ -9,6 +9,8 @@ use tokio::time::{Sleep, sleep};
 
 use super::Task;
 use crate::machine::steps::Input;
+use crate::machine::takes_lease;
+use crate::mailbox::{CallMode, Command};
 
 /// How long the member may take to answer the calls in flight, and their cleanup.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -24,7 +26,23 @@ pub(super) struct Shutdown {
     timeout: Pin<Box<Sleep>>,
 }
 
+/// Whether a lingering session rejects this command, as a closed one would.
+pub(super) fn needs_open_session(command: &Command) -> bool {
+    match command {
+        Command::Ask { ask, mode, .. } => *mode != CallMode::Immediate || takes_lease(ask),
+        Command::Watch { .. } => true,
+        _ => false,
+    }
+}
+
 impl Task {
+    /// Fails the waits, acquires and watches as a close does, but keeps extending.
+    pub(super) fn linger(&mut self, cx: &mut Context<'_>) {
+        self.is_lingering = true;
+        self.now = self.clock.now();
+        self.fail_waiting_calls(None, cx);
+    }
+
     pub(super) fn begin_shutdown(&mut self, done: Option<oneshot::Sender<()>>) {
         let shutdown = self.shutdown.get_or_insert_with(|| {
             self.mailbox.close();
