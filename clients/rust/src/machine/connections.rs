@@ -20,6 +20,7 @@ mod draining;
 mod liveness;
 mod race;
 mod renewal;
+mod rest;
 mod silence;
 mod visit;
 
@@ -62,6 +63,8 @@ pub(super) struct Connections {
     home_since: Option<Instant>,
     /// How many consecutive times home has asked the session to leave.
     sent_away: u32,
+    /// The number of consecutive connections that their members soon sent away (see `rest`).
+    short_links: usize,
     /// The number of consecutive failures to connect.
     failures: u32,
     /// Each endpoint's latest failure since the last successful connection.
@@ -79,6 +82,10 @@ pub(super) struct Connections {
 struct Connection {
     id: LinkId,
     endpoint: usize,
+    /// When it became the current connection.
+    accepted_at: Instant,
+    /// Whether its member has sent a go-away notice.
+    is_sent_away: bool,
     heard_at: Instant,
     pinged_at: Option<Instant>,
     /// Set while the member must show that it is alive (see `silence`).
@@ -101,6 +108,7 @@ impl Connections {
             homing: false,
             home_since: None,
             sent_away: 0,
+            short_links: 0,
             failures: 0,
             causes: vec![None; endpoints],
             closed: Vec::new(),
@@ -153,6 +161,8 @@ impl Connections {
         self.candidates.push(Connection {
             id,
             endpoint,
+            accepted_at: now,
+            is_sent_away: false,
             heard_at: now,
             pinged_at: None,
             probe: None,
@@ -284,6 +294,7 @@ impl Machine {
         let Some(mut link) = self.connections.take_candidate(id) else { return };
         self.end_race();
         self.connections.cursor = (link.endpoint + 1) % self.endpoints();
+        link.accepted_at = now;
         link.heard_at = now;
         let at_home = link.endpoint == 0;
         self.connections.homing = false;
@@ -299,6 +310,7 @@ impl Machine {
         let home_at = (!at_home).then(|| self.home_at(now));
         self.timers.set(Timer::Home, home_at);
         if let Some(before) = before {
+            self.connections.record_end(now, &before);
             self.record_silence(&before);
             self.drain(now, before);
         }
@@ -321,8 +333,11 @@ impl Machine {
             self.candidate_lost(now);
         } else if let Some(link) = self.connections.current.take_if(|link| link.id == id) {
             self.connections.causes[link.endpoint] = Some(cause.to_owned());
+            self.connections.record_end(now, &link);
             self.requeue_calls(now, id);
-            self.schedule_reconnect(now);
+            if !self.connections.is_resting() || self.has_unsent_call() {
+                self.schedule_reconnect(now);
+            }
         } else if let Some(at) = self.connections.draining.iter().position(|it| it.link.id == id) {
             self.connections.draining.remove(at);
             self.requeue_calls(now, id);
@@ -342,9 +357,13 @@ impl Machine {
     }
 
     pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &wire::Going) {
-        // With only one address, the session stays until the member closes the connection.
-        let nowhere = !self.has_alternative();
-        if nowhere || self.connections.current() != Some(id) || !self.connections.candidates.is_empty() {
+        if self.connections.current() != Some(id) {
+            return;
+        }
+        self.connections.record_going(now);
+        // Without an alternative, the session stays until the member closes the connection.
+        let nowhere = !self.has_alternative() || self.connections.is_resting();
+        if nowhere || !self.connections.candidates.is_empty() {
             return;
         }
         if !self.timers.is_set(&Timer::Connect)

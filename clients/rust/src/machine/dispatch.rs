@@ -242,7 +242,7 @@ impl Machine {
     }
 
     fn give_up(&mut self, now: Instant, id: OpId, link: LinkId) {
-        if self.has_alternative() {
+        if self.has_alternative() || self.ops.get(&id).is_some_and(|op| self.needs_new_link(op, link)) {
             if let Some(op) = self.ops.get_mut(&id) {
                 op.stage = Stage::Unsent;
                 op.avoid = Some(link);

@@ -7,7 +7,7 @@ use api::wire::{self, Code, Kind, Problem};
 
 use super::lease_name::{LeaseName, Names};
 use super::leases::named_parts;
-use super::op::{Attempt, Stage, in_doubt};
+use super::op::{Attempt, Stage, in_doubt, is_cancellable};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
 use super::steps::{Request, Response};
@@ -298,6 +298,12 @@ impl Machine {
         op.avoid = (several && !was_free && !matches!(code, Code::Overloaded | Code::Queued)).then_some(link);
         let (tries, at_stake) = (op.tries, op.ttl_at_stake());
         let rejoins = op.is_acquire() && code != Code::Overloaded;
+        if code == Code::Overloaded
+            && op.call().is_some_and(is_cancellable)
+            && let Some(pause) = self.resting_pause()
+        {
+            return self.back_off(now, id, pause);
+        }
         if code == Code::Late {
             self.renumber(id);
         }

@@ -86,7 +86,7 @@ impl Machine {
             && (self.is_member_silent() || (self.has_unsent_call() && self.ttl_at_stake().is_some()))
     }
 
-    fn has_unsent_call(&self) -> bool {
+    pub(super) fn has_unsent_call(&self) -> bool {
         self.ops.values().any(|op| op.stage == Stage::Unsent)
     }
 

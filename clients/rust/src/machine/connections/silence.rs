@@ -25,7 +25,7 @@ use super::liveness::IDLE_TIMEOUT;
 use crate::Instant;
 use crate::machine::op::{Op, Stage};
 use crate::machine::steps::Effect;
-use crate::machine::{Machine, Timer};
+use crate::machine::{LinkId, Machine, Timer};
 
 const TICK: Duration = Duration::from_millis(500);
 /// After this many ticks without a pong, the member counts as silent.
@@ -130,6 +130,14 @@ impl Machine {
         }
         link.probe = Some(Probe::Waiting { first_frame: 0, is_heard: false });
         self.probe_due(now);
+    }
+
+    /// Whether an overdue call should race a new connection to the only endpoint, which may lead to
+    /// another member. Waiting for a pong would use up the time for those dials.
+    pub(in crate::machine) fn needs_new_link(&self, op: &Op, id: LinkId) -> bool {
+        let link = self.connections.current.as_ref().filter(|link| link.id == id);
+        let is_unheard = link.zip(op.attempts.last()).is_some_and(|(link, it)| link.heard_at <= it.sent_at);
+        self.connections.avoids_silence && op.ttl_at_stake().is_some() && is_unheard
     }
 
     pub(super) fn is_member_silent(&self) -> bool {

@@ -96,6 +96,27 @@ fn going_is_ignored_with_one_endpoint() {
 }
 
 #[test]
+fn session_that_every_member_sends_away_connects_only_for_calls() {
+    let mut rig = Rig::connected(2);
+    for link in 1..=3 {
+        let going = Going { why: "full".to_owned(), reconnect_after_ms: 400 };
+        rig.input(Input::Answer { link: LinkId(link), frame: ServerFrame::push(Push::Going(going)) });
+        rig.lose(link);
+        assert_eq!(rig.at(link * 400).opens().len(), usize::from(link < 3));
+        rig.input(Input::Opened { link: LinkId(link + 1) });
+    }
+    assert_eq!(rig.at(9_000).opens(), []);
+    rig.ask(wait(), 60_000);
+    rig.at(9_000).reopen();
+    rig.respond(no_after(Code::Overloaded, 500));
+    assert!(rig.at(10_999).sent().is_empty());
+    rig.at(13_000).respond(no(Code::BadRequest));
+    // That connection has lasted, so its loss is an ordinary one.
+    rig.lose(4);
+    assert_eq!(rig.at(13_250).opens().len(), 1);
+}
+
+#[test]
 fn stopping_is_tried_again_through_another_endpoint() {
     let mut rig = Rig::connected(2);
     rig.opens();

@@ -146,3 +146,16 @@ fn waiter_dials_its_only_endpoint_again_while_its_member_is_silent() {
     rig.ask(acquire(None), 62_000);
     assert_eq!(rig.at(3_000).opens(), [(LinkId(2), 0), (LinkId(3), 0)]);
 }
+
+#[test]
+fn overdue_extend_dials_its_only_endpoint_at_once() {
+    let mut rig = Rig::connected(1);
+    rig.machine.avoid_silent_members();
+    rig.won(5);
+    rig.ask(extend(5), 10_000);
+    rig.sent_one();
+    assert_eq!(rig.at(1_999).opens(), []);
+    assert_eq!(rig.at(2_500).opens(), [(LinkId(2), 0), (LinkId(3), 0)]);
+    rig.input(Input::Opened { link: LinkId(3) });
+    assert_eq!(rig.sent_one().0, 3);
+}
