@@ -90,9 +90,9 @@ async def test_at_most_four_dials_are_open(
         assert 1 < max(open_dials) <= OPEN_DIALS_MAX, relay.swallowed
 
 
-@pytest.mark.slow
+@pytest.mark.exclusive
 @pytest.mark.namespaces
-@overlap(3)
+@overlap(2)
 async def test_service_with_a_dead_member_costs_no_lease(
     driver: Driver, starting_few: asyncio.Semaphore
 ) -> None:
@@ -111,5 +111,6 @@ async def test_service_with_a_dead_member_costs_no_lease(
                 member.kill()
                 await asyncio.sleep(TTL_MS / 1_000)
             await asyncio.to_thread(member.restart)
-        held = [await client.is_held(guard) for client, guard in zip(clients, guards, strict=True)]
-        assert all(held), f"{held.count(False)} of {HOLDERS} holders have lost their lease"
+        pairs = zip(clients, guards, strict=True)
+        logs = ["\n".join(it.logged[-3:]) for it, guard in pairs if not await it.is_held(guard)]
+        assert not logs, "\n\n".join([f"{len(logs)} of {HOLDERS} holders have lost a lease", *logs])
