@@ -14,7 +14,7 @@ from .drivers import DRIVERS, Driver
 from .servers import Server
 from .test_members import CONNECTIONS_MAX, fill
 
-CASES = [driver.case() for driver in DRIVERS if driver.language in ("java", "python")]
+CASES = [driver.case() for driver in DRIVERS if driver.language in ("java", "python", "rust")]
 
 #: A client that reconnects at once makes about 11 connections in this time.
 SECONDS = 8

@@ -263,6 +263,7 @@ impl Task {
             _ => {}
         }
         self.report_extend_failures(&input);
+        self.report_going(&input);
         let welcome = welcome_of(&input);
         let may_reject = welcome.is_some() || matches!(input, Input::Lost { .. });
         // One reading is a safe send time for all frames of this step, because they are sent after

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use api::calls::ServerFrame;
+use api::wire::Push;
+
 use super::Task;
 use crate::ConnectionEvent;
 use crate::machine::LinkId;
@@ -10,8 +13,19 @@ use crate::warning::warn_at_most_every;
 
 /// Thousands of sessions in one process may leave the same member.
 const SILENCE_WARNING_INTERVAL: Duration = Duration::from_secs(20);
+const REST_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Task {
+    /// Warns if a resting session is sent away again. Its waiting calls have no error to report.
+    pub(super) fn report_going(&self, input: &Input) {
+        if let Input::Answer { frame: ServerFrame { push: Some(Push::Going(going)), .. }, .. } = input
+            && self.machine.is_resting()
+        {
+            let message = format!("no member keeps this session: {}", going.why);
+            warn_at_most_every(REST_WARNING_INTERVAL, &message);
+        }
+    }
+
     pub(super) fn report_connected(&mut self, link: LinkId) {
         if let Some(silent) = self.machine.take_silent_endpoint() {
             let message = format!("{silent} is silent, so its calls have moved to another connection");

@@ -38,6 +38,11 @@ impl Connections {
 }
 
 impl Machine {
+    /// Whether every member has sent the session away.
+    pub(crate) fn is_resting(&self) -> bool {
+        self.connections.is_resting()
+    }
+
     /// The pause of a wait, acquire or watch that a full member has rejected, if the session rests.
     pub(in crate::machine) fn resting_pause(&mut self) -> Option<Duration> {
         self.connections.is_resting().then(|| PAUSE_MIN + self.rng.up_to(PAUSE_MIN))
