@@ -67,7 +67,8 @@ class Lifecycle(Queries):
     async def close(self) -> None:
         """Cancels the jobs and the work of `lead` and `guard.run`, releases the leases within 5 s,
         and closes the connection. If work or another task's block still runs after 3 s, it sees its
-        lease as lost, but a daemon thread keeps that lease until the work has ended. A forked child closes only what it has opened itself."""
+        lease as lost, but a daemon thread keeps that lease until the work has ended. A forked child
+        closes only what it has opened itself."""
         states = self._own_states()
         try:
             async with contextlib.AsyncExitStack() as stack:
