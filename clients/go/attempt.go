@@ -59,6 +59,7 @@ type request struct {
 // the notAfter of a claim do not change once sent is set.
 type attempt struct {
 	member     *member
+	startedAt  clock.Instant
 	need       transport.Need
 	cancel     context.CancelFunc // closes the request
 	done       chan struct{}

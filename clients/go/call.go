@@ -169,7 +169,7 @@ func (c *call) start(caller context.Context, now clock.Instant) {
 		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= now })
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a, r := &attempt{member: cmp.Or(c.detour, c.cluster.pick()), cancel: cancel, done: make(chan struct{})}, c.request
+	a, r := &attempt{member: cmp.Or(c.detour, c.cluster.pick()), startedAt: now, cancel: cancel, done: make(chan struct{})}, c.request
 	c.detour = nil
 	a.need = transport.Need{
 		Priority: r.priority(caller), IsLong: r.path == pathAcquire && r.waitEnd > now,
@@ -295,6 +295,10 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 	}
 	if clock.Now() < c.placeUntil && (problem.RetryAfter == 0 || problem.is("stopping", "draining")) {
 		pause = min(pause, returnMax-rand.N(returnMax/2))
+	}
+	// A silent member may only be paused. It then keeps the place from the moment it resumes.
+	if c.placeUntil != 0 && problem.Code == "" && clock.Now()-a.startedAt > returnMax {
+		pause = min(pause, silentReturnMax-rand.N(silentReturnMax/2))
 	}
 	c.newest, c.nextAt = nil, clock.Now()+min(pause, cmp.Or(c.pauseMax, pause))
 }

@@ -92,6 +92,8 @@ const (
 	outageLogInterval = time.Minute
 	// The longest pause of a waiter while the cluster keeps its place.
 	returnMax = 500 * time.Millisecond
+	// The longest pause of a waiter whose member is silent.
+	silentReturnMax = 2 * time.Second
 	// How long the request of a claim stays open after its call has ended.
 	listenMax = 10 * time.Minute
 	// Only listenersMax of these requests to one member stay open for longer than listenMin.

@@ -12,7 +12,14 @@ import {
   problemOf,
   refusalOf,
 } from "./errors.js";
-import { HEDGE_DELAY_MAX, OUTAGE_ROUNDS, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
+import {
+  HEDGE_DELAY_MAX,
+  OUTAGE_ROUNDS,
+  PLACE_KEPT,
+  RETURN_MAX,
+  SILENT_RETURN_MAX,
+  WAIT_SLACK,
+} from "./limits.js";
 import { type Member, OutdatedCredential } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
 import type { Problem } from "./wire.js";
@@ -216,6 +223,9 @@ export class Call {
     const mayHurry = !problem?.retry_after_ms || hasCode(problem, "stopping", "draining");
     if (mayHurry && now() < this.#placeUntil)
       pause = Math.min(pause, RETURN_MAX * (1 - Math.random() / 2));
+    // A silent member may only be paused. It then keeps the place from the moment it resumes.
+    if (this.#placeUntil > -Infinity && !problem && now() - attempt.startedAt > RETURN_MAX)
+      pause = Math.min(pause, SILENT_RETURN_MAX * (1 - Math.random() / 2));
     this.#nextAt = now() + Math.min(pause, pauseMax);
   }
 

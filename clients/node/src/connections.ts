@@ -203,7 +203,7 @@ export class ConnectionPool implements Owner {
       this.#isRedialDue = false;
       this.#dispatchLater();
     };
-    timers.setTimeout(wake, this.#dialedAt + REDIAL_AFTER - now()).unref();
+    timers.setTimeout(wake, Math.max(this.#dialedAt + REDIAL_AFTER - now(), 0)).unref();
   }
 
   #choose({ priority, isLong, isKeepAlive }: Demand): Connection | undefined {

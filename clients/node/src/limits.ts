@@ -116,6 +116,8 @@ export const BACKOFF_MIN = 250;
 export const BACKOFF_MAX = 10_000;
 /** The longest pause of a waiter while the cluster keeps its place. */
 export const RETURN_MAX = 500;
+/** The longest pause of a waiter whose member is silent. */
+export const SILENT_RETURN_MAX = 2_000;
 /** How long the request of a claim stays open after its call has ended. */
 export const LISTEN_MAX = 600_000;
 /** The most such requests to one member that stay open after their claim's deadline. */
