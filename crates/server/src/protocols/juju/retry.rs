@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use api::wire::{Code, Problem};
+use api::wire::{Code, Kind, Problem};
 use lease::DEADLINE_DEFAULT;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -76,7 +76,8 @@ pub(super) async fn through_failover<T, F: Future<Output = Result<T, Problem>>>(
         let is_side_effect = matches!(problem.code, Code::Overloaded | Code::Late)
             && (is_repeat || outage.overlaps(began) || began.elapsed() >= TIMED_OUT_AFTER);
         if !is_failover(&problem) && !is_side_effect {
-            return Err(problem);
+            let is_rejection = problem.code.kind() == Kind::Unavailable;
+            return Err(if is_unknown && is_rejection { unanswered(true) } else { problem });
         }
         is_unknown |= problem.code == Code::Unknown;
         is_repeat = true;
@@ -121,6 +122,8 @@ mod tests {
         let codes = [Some(Code::Unknown), Some(Code::Overloaded)];
         assert_eq!(result_of(&Outage::new(PATIENCE), &codes).await, Err(Code::Unknown));
         assert!((PATIENCE..=PATIENCE + PAUSE_MAX).contains(&began.elapsed()));
+        let codes = [Some(Code::Unknown), Some(Code::Stopping)];
+        assert_eq!(result_of(&Outage::new(PATIENCE), &codes).await, Err(Code::Unknown));
     }
 
     #[tokio::test(start_paused = true)]
