@@ -193,7 +193,6 @@ impl<E: Engine> Driver<E> {
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
         // Watches of keys stay open, as in etcd.
         state.key_watches.end_arrivals(Unavailable::Behind);
-        state.receipts.cancel_all();
         drop(state);
         send_all(acquires);
         waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Behind)));
