@@ -7,6 +7,9 @@ from ..rules.jobs import RECORDS_VERSION
 from .fleet import Fleet, scenario
 from .replica import JOB, Run
 
+#: A running client learns of a higher cluster version within a minute.
+NOTICE_SECONDS = 90
+
 
 async def fail_without_a_retry(fleet: Fleet) -> Run:
     [replica] = fleet.replicas
@@ -32,6 +35,10 @@ async def older_cluster_runs_a_job_once_with_a_warning(fleet: Fleet) -> None:
 async def running_scheduler_retries_after_an_upgrade(fleet: Fleet) -> None:
     first = await fail_without_a_retry(fleet)
     await fleet.api.ask("upgrade", to=RECORDS_VERSION)
+    await eventually(lambda: fleet.replicas[0].count_plans(), NOTICE_SECONDS)
+    # The upgrade repeats no attempt of the older cluster by itself.
+    await fleet.expect_idle(runs=1)
+    await fleet.operate("run", key=first.key)
     second = await fleet.run(2)
     assert second.key == first.key
     await second.fail()
