@@ -59,7 +59,9 @@ fn changelog_of_each_release_is_short() {
     for release in releases {
         let name = release.lines().next().unwrap();
         let words = release.split_whitespace().count();
-        assert!(words <= 700, "{name} has {words} words, and the limit is 700: cut repetition");
+        // The rare cases are cut when the release is made, and all its changes are known.
+        let limit = if name == "Unreleased" { 1_400 } else { 700 };
+        assert!(words <= limit, "{name} has {words} words, and the limit is {limit}: cut repetition");
     }
 }
 
