@@ -160,7 +160,7 @@ async fn shutdown_extends_until_the_work_has_ended() {
 }
 
 #[tokio::test]
-async fn close_releases_only_if_the_work_ends() {
+async fn close_releases_only_when_the_work_has_ended() {
     for ends in [true, false] {
         let (server, session) = start().await;
         let mut service = Service::start(&election(&session, "h"));
@@ -170,10 +170,11 @@ async fn close_releases_only_if_the_work_ends() {
             in_time(term.cancelled()).await;
             finish.take_if(|_| ends);
         });
-        drop(finish);
-        assert_eq!(in_time(service.outcome).await.unwrap(), Ok(None));
         let reader = server.session().await.unwrap();
         until(async || held_token(&reader).await.is_none() == ends).await;
+        drop(finish);
+        assert_eq!(in_time(service.outcome).await.unwrap(), Ok(None));
+        until(async || held_token(&reader).await.is_none()).await;
     }
 }
 

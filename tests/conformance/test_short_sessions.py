@@ -2,11 +2,13 @@
 
 import asyncio
 import contextlib
+import subprocess
 import time
 
 import pytest
-from rig import eventually
+from rig import TENURE_BIN, Tenure, eventually
 from rig.overlap import overlap
+from websockets.sync.client import connect
 
 from .case import start_case
 from .client import success
@@ -54,3 +56,15 @@ async def test_waiter_rests_between_short_sessions(
         assert sum("limits.connections" in line for line in client.logged) == 1
         await server.ask("release", **release)
         success(await asyncio.wait_for(waiter, 30))
+
+
+def test_run_names_the_limit_once(stack: contextlib.ExitStack) -> None:
+    [member] = Tenure(stack, variables={"TENURE_LIMITS_CONNECTIONS": "1"}).members
+    # The second connection is the regular one if the rig's own has not closed before the first.
+    for _ in range(2):
+        stack.enter_context(connect(f"ws://{member.address}/v1/session"))
+    command = [TENURE_BIN, "run", "job", "--endpoints", member.url, "--timeout=7s", "--", "true"]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert ended.returncode == 3, ended.stderr
+    assert ended.stderr.count("turns this client away: 1 connections") == 1, ended.stderr
+    assert "lost connection" not in ended.stderr

@@ -281,6 +281,7 @@ impl Session {
     /// gives them up to 3 s to end their work and to release their leases.
     /// [`Schedule::finish_within`](crate::Schedule::finish_within) adds to that time. If some work takes
     /// longer, the session keeps extending its leases in the background until that work ends.
+    /// That needs the runtime, so await the work before `main` returns.
     pub async fn close(self) {
         let (done, closed) = oneshot::channel();
         let (mailbox, closing) = (self.shared.mailbox.clone(), self.shared.closing.clone());

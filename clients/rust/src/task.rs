@@ -252,11 +252,12 @@ impl Task {
             }
             Input::Opened { link } => {
                 tracing::debug!(link = link.0, "link open");
-                if self
-                    .transport(*link)
-                    .and_then(Transport::socket)
-                    .is_some_and(|it| it.offers.keep_alive_delay)
-                {
+                let offers = self.transport(*link).and_then(Transport::socket).map(|it| it.offers);
+                if offers.is_some_and(|it| it.is_short) && self.machine.declines_short_session() {
+                    let cause = "the member has reached a limit on connections".to_owned();
+                    return self.step(Input::Lost { link: *link, cause }, cx);
+                }
+                if offers.is_some_and(|it| it.keep_alive_delay) {
                     self.machine.allow_patience(*link);
                 }
             }
@@ -384,7 +385,8 @@ impl Task {
             self.rejections.record(&transport.endpoint, transport.rejection);
         }
         let is_cut_off = self.machine.link().is_none_or(|linked| linked == link);
-        if let Some(callback) = self.on_link.as_ref().filter(|_| is_cut_off) {
+        // A short session ends within 2 s by design. `report_going` names the cause.
+        if let Some(callback) = self.on_link.as_ref().filter(|_| is_cut_off && !transport.is_short) {
             callback(ConnectionEvent::Lost { endpoint: &endpoint, cause });
         }
     }

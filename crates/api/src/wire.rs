@@ -15,3 +15,7 @@ pub use crate::{
 /// The header with which a session's handshake offers [`Extend::patience_ms`]. Without it, the
 /// member refuses that field.
 pub const PATIENCE_OFFER_HEADER: &str = "tenure-patience";
+
+/// The header with which a handshake announces a short session at a full member. Such a session
+/// serves only `hello`, `extend` and `release`.
+pub const SHORT_SESSION_HEADER: &str = "tenure-short-session";

@@ -68,6 +68,7 @@ fn sessions_beyond_the_limit_leave_room_for_probes() {
     let open = |_| tokio_tungstenite::tungstenite::client(&url, connect(node.address())).ok();
     let sessions: Vec<_> = (0..25).filter_map(open).collect();
     assert_eq!(sessions.len(), 24);
+    assert_eq!(sessions[0].1.headers()["tenure-short-session"], "1");
     assert_eq!(node.get("/healthz").status, 200);
     until("the sessions are closed", || node.server().connections() == 1);
 }

@@ -167,7 +167,7 @@ impl Machine {
 
     /// Moves long-running calls to the new connection without waiting for a response. This is safe
     /// for waits and watches, which have no effect. An acquire keeps its position in the queue, and
-    /// a response to its older attempt still counts.
+    /// a response to its older attempt still counts. An overdue call has no time for another timeout.
     pub(super) fn move_waits(&mut self, from: LinkId) {
         for op in self.ops.values_mut() {
             let Stage::InFlight { frame, link, .. } = op.stage else { continue };
@@ -181,6 +181,7 @@ impl Machine {
                     op.attempts.clear();
                     op.stage = Stage::Unsent;
                 }
+                _ if op.is_overdue() => op.stage = Stage::Unsent,
                 _ => {}
             }
         }

@@ -224,6 +224,10 @@ impl Machine {
         problem: Option<Problem>,
         effects: &mut Vec<steps::Effect>,
     ) {
+        // A session that lingers after its close can still record a job's success.
+        if problem.is_none() && self.ops.get(&id).is_some_and(|op| op.starts_cooldown()) {
+            return;
+        }
         std::mem::swap(&mut self.out, effects);
         let call = self.hold_alls.get(&id).map_or(Some(id), |request| request.call);
         let error = match call.and_then(|call| op::in_doubt(self.ops.get(&call)?)) {

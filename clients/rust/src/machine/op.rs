@@ -166,6 +166,11 @@ impl Op {
         self.ttl.filter(|_| self.is_urgent())
     }
 
+    /// Whether a grant is at stake, and an attempt has timed out.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.timeouts > 0 && self.ttl_at_stake().is_some()
+    }
+
     /// Whether the call may have a place in a queue.
     pub(super) fn is_acquire(&self) -> bool {
         matches!(self.call(), Some(Call::Acquire(_)))

@@ -298,9 +298,12 @@ impl Machine {
         op.avoid = (several && !was_free && !matches!(code, Code::Overloaded | Code::Queued)).then_some(link);
         let (tries, at_stake) = (op.tries, op.ttl_at_stake());
         let rejoins = op.is_acquire() && code != Code::Overloaded;
+        op.stage = Stage::Unsent;
+        let timeout_at = op.timeout_at();
         if code == Code::Overloaded
             && op.call().is_some_and(is_cancellable)
             && let Some(pause) = self.resting_pause()
+            && timeout_at.is_none_or(|at| now.after(pause) < at)
         {
             return self.back_off(now, id, pause);
         }

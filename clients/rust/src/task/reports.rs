@@ -21,7 +21,7 @@ impl Task {
         if let Input::Answer { frame: ServerFrame { push: Some(Push::Going(going)), .. }, .. } = input
             && self.machine.is_resting()
         {
-            let message = format!("no member keeps this session: {}", going.why);
+            let message = format!("every member turns this client away: {}", going.why);
             warn_at_most_every(REST_WARNING_INTERVAL, &message);
         }
     }

@@ -4,11 +4,12 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use api::calls::Call;
 use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
 use super::Task;
-use crate::machine::steps::Input;
+use crate::machine::steps::{Input, Request};
 use crate::machine::takes_lease;
 use crate::mailbox::{CallMode, Command};
 
@@ -29,6 +30,8 @@ pub(super) struct Shutdown {
 /// Whether a lingering session rejects this command, as a closed one would.
 pub(super) fn needs_open_session(command: &Command) -> bool {
     match command {
+        // A job records its success with a release that waits for the cluster.
+        Command::Ask { ask: Request::Call(Call::Release(_)), .. } => false,
         Command::Ask { ask, mode, .. } => *mode != CallMode::Immediate || takes_lease(ask),
         Command::Watch { .. } => true,
         _ => false,

@@ -31,6 +31,8 @@ pub(crate) struct Transport {
     pub(crate) rejection: Option<Rejection>,
     /// Set if the member has refused the credentials, and their files have newer ones.
     pub(crate) is_outdated: bool,
+    /// Set if the member is full, and has offered only a short session.
+    pub(crate) is_short: bool,
     /// `None` during the handshake, and if the connection has no credentials.
     credentials: Option<Box<Credentials>>,
     /// Yields a refusal, and whether the credentials are outdated. The socket rests meanwhile.
@@ -58,6 +60,7 @@ impl Transport {
             endpoint,
             rejection: None,
             is_outdated: false,
+            is_short: false,
             credentials: None,
             recheck: None,
             state,
@@ -88,6 +91,7 @@ impl Transport {
             State::Handshake(handshake) => match ready!(handshake.as_mut().poll(cx)) {
                 Ok((socket, used)) => {
                     self.credentials = (used.tls.is_some() || used.token.is_some()).then(|| Box::new(used));
+                    self.is_short = socket.offers.is_short;
                     self.state = State::Open(socket);
                     Input::Opened { link }
                 }

@@ -29,6 +29,8 @@ pub(crate) struct Offers {
     pub(super) binary: bool,
     /// `patience_ms` in an extend.
     pub(crate) keep_alive_delay: bool,
+    /// The member is full, and offers only a short session.
+    pub(crate) is_short: bool,
 }
 
 pub(crate) struct Socket {

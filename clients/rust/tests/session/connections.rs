@@ -10,6 +10,21 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::member::*;
 
 #[tokio::test]
+async fn session_does_not_return_to_a_full_home() {
+    let (home, other) = (Member::start().await, Member::start().await);
+    let endpoints = vec![home.endpoint(), other.endpoint()];
+    let session = Session::connect(Options { home_after: Duration::from_millis(50), ..options(endpoints) });
+    let accept = async {
+        drop(home.accept_raw().await);
+        other.accept().await
+    };
+    let (mut peer, _session) = tokio::join!(accept, session);
+    peer.welcome("c", None).await;
+    assert!(in_time(home.accept_short()).await.frame().await.is_none());
+    peer.ping().await;
+}
+
+#[tokio::test]
 async fn connect_tries_the_next_endpoint() {
     let member = Member::start().await;
     let endpoints = vec![nowhere().await, member.endpoint()];

@@ -7,7 +7,9 @@ use api::calls::{Call, Reply};
 use api::wire::{self, Code, Problem};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
-use tenure_client::{Acquire, Error, Guard, Job, LeaseSet, Once, OnceOptions, Options, Period, Session};
+use tenure_client::{
+    Acquire, Error, Guard, Job, LeaseSet, Once, OnceOptions, Options, Period, Session, Unavailable,
+};
 
 use crate::member::*;
 
@@ -123,6 +125,21 @@ async fn refused_cooldown_is_reported_after_a_plain_release() {
     let (result, calls) = exchange(&mut peer, run, &[no(Code::BadTtl), lease("a"), released(5)]).await;
     assert_eq!(code(result), Code::BadTtl);
     assert!(matches!(&calls[2], Call::Release(it) if it.cooldown_ms.is_none()), "{calls:?}");
+}
+
+#[tokio::test]
+async fn job_that_outlasts_the_close_records_its_success() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let replies = [welcome(), Reply::Granted(grant("a", 5)), lease("a")];
+    let (started, _) = exchange(&mut peer, once(&session, 100, None), &replies).await;
+    let Ok(Once::Due(job)) = started else { panic!("{started:?}") };
+    session.clone().close().await;
+    let refused = session.hold(Acquire::new("b", "h")).await;
+    assert!(matches!(refused, Err(Error::Unavailable(Unavailable::Closed))), "{refused:?}");
+    let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
+    assert!(result.is_ok(), "{result:?}");
+    assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms.is_some()), "{calls:?}");
+    assert!(peer.frame().await.is_none(), "the session then closes");
 }
 
 #[tokio::test]

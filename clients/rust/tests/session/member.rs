@@ -11,6 +11,7 @@ use tenure_client::{Claim, Clock, Endpoint, Instant, Options, Session};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 
 pub(crate) struct Member {
     listener: TcpListener,
@@ -28,6 +29,16 @@ impl Member {
     pub(crate) async fn accept(&self) -> Peer {
         let (tcp, _) = self.listener.accept().await.unwrap();
         Peer(tokio_tungstenite::accept_async(tcp).await.unwrap())
+    }
+
+    /// Accepts a session as a full member does.
+    #[expect(clippy::result_large_err, reason = "the library defines the callback")]
+    pub(crate) async fn accept_short(&self) -> Peer {
+        let mark = |_: &Request, mut response: Response| {
+            response.headers_mut().insert(wire::SHORT_SESSION_HEADER, 1.into());
+            Ok(response)
+        };
+        Peer(tokio_tungstenite::accept_hdr_async(self.accept_raw().await, mark).await.unwrap())
     }
 
     pub(crate) async fn accept_raw(&self) -> TcpStream {

@@ -83,7 +83,19 @@ impl Machine {
 
     fn needs_redial(&self) -> bool {
         (1..CANDIDATES_MAX).contains(&self.connections.candidates.len())
-            && (self.is_member_silent() || (self.has_unsent_call() && self.ttl_at_stake().is_some()))
+            && self.needs_other_link()
+            && (self.is_member_silent() || self.ttl_at_stake().is_some())
+    }
+
+    /// Whether some call cannot rely on the current connection.
+    fn needs_other_link(&self) -> bool {
+        self.is_member_silent() || self.ops.values().any(|op| op.stage == Stage::Unsent || op.is_overdue())
+    }
+
+    /// Whether a short session must not replace the current connection, whose place at a full member
+    /// would be gone for good.
+    pub(crate) fn declines_short_session(&self) -> bool {
+        self.connections.current.is_some() && !self.needs_other_link()
     }
 
     pub(super) fn has_unsent_call(&self) -> bool {

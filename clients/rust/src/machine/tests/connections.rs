@@ -111,9 +111,13 @@ fn session_that_every_member_sends_away_connects_only_for_calls() {
     rig.respond(no_after(Code::Overloaded, 500));
     assert!(rig.at(10_999).sent().is_empty());
     rig.at(13_000).respond(no(Code::BadRequest));
+    // A call that would time out in that pause is retried sooner.
+    rig.ask(wait(), 1_500);
+    rig.respond(no_after(Code::Overloaded, 500));
+    rig.at(13_500).respond(no(Code::BadRequest));
     // That connection has lasted, so its loss is an ordinary one.
     rig.lose(4);
-    assert_eq!(rig.at(13_250).opens().len(), 1);
+    assert_eq!(rig.at(13_750).opens().len(), 1);
 }
 
 #[test]

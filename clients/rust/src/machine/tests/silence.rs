@@ -156,6 +156,11 @@ fn overdue_extend_dials_its_only_endpoint_at_once() {
     rig.sent_one();
     assert_eq!(rig.at(1_999).opens(), []);
     assert_eq!(rig.at(2_500).opens(), [(LinkId(2), 0), (LinkId(3), 0)]);
-    rig.input(Input::Opened { link: LinkId(3) });
-    assert_eq!(rig.sent_one().0, 3);
+    // The first dial times out. The extend returns to its connection, but the dials go on.
+    rig.at(4_000).lose(2);
+    assert_eq!(rig.sent_one().0, 1);
+    rig.opens();
+    assert_eq!(rig.at(4_500).opens(), [(LinkId(6), 0)]);
+    rig.input(Input::Opened { link: LinkId(6) });
+    assert_eq!(rig.sent_one().0, 6);
 }

@@ -104,9 +104,11 @@ pub(super) async fn session(
         };
         short = Some(Box::new(ShortSession::new(exceeded, slot)));
     }
+    let mark = short.is_some().then_some([(api::wire::SHORT_SESSION_HEADER, "1")]);
     let permit = permit.map(|Extension(permit)| permit);
     let response = websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         task::Session::new(socket, &protocols, context.caller, permit, short)
     });
-    ([(binary::HEADER, binary::VERSION), (api::wire::PATIENCE_OFFER_HEADER, "1")], response).into_response()
+    ([(binary::HEADER, binary::VERSION), (api::wire::PATIENCE_OFFER_HEADER, "1")], mark, response)
+        .into_response()
 }

@@ -18,6 +18,8 @@ use crate::protocols::exceeded::Exceeded;
 pub(super) const SESSIONS_MAX: usize = 24;
 /// How long a short session waits for the next call that it serves.
 const IDLE_MAX: Duration = Duration::from_millis(500);
+/// The same after an extend or a release, while more than half of the short sessions are taken.
+const IDLE_MAX_IF_SCARCE: Duration = Duration::from_millis(50);
 /// How long it lasts at most.
 const LIFE_MAX: Duration = Duration::from_secs(2);
 /// The suggested delay of a rejected call. Its client has moved to another member by then.
@@ -27,22 +29,22 @@ const RETRY_AFTER: Ttl = Ttl::from_millis(500);
 pub(super) struct ShortSession {
     exceeded: Exceeded,
     opened: Instant,
-    /// When it last began a call.
-    used: Instant,
+    /// When it ends unless it gets another call that it serves.
+    idle_until: Instant,
     /// Whether the client was advised to use another member.
     pub(super) is_advised: bool,
-    _slot: Arc<Permit>,
+    slot: Arc<Permit>,
 }
 
 impl ShortSession {
     /// `slot` is one of [`SESSIONS_MAX`].
     pub(super) fn new(exceeded: Exceeded, slot: Arc<Permit>) -> ShortSession {
         let now = Instant::now();
-        ShortSession { exceeded, opened: now, used: now, is_advised: false, _slot: slot }
+        ShortSession { exceeded, opened: now, idle_until: now + IDLE_MAX, is_advised: false, slot }
     }
 
     pub(super) fn ends_at(&self) -> Instant {
-        (self.used + IDLE_MAX).min(self.opened + LIFE_MAX)
+        self.idle_until.min(self.opened + LIFE_MAX)
     }
 
     /// Admits a call.
@@ -58,7 +60,9 @@ impl ShortSession {
         if !is_for_holders {
             return Err(self.exceeded.problem(RETRY_AFTER));
         }
-        self.used = now;
+        let is_served = !matches!(call, Call::Hello(_) | Call::Cancel(_));
+        self.idle_until =
+            now + if is_served && self.slot.is_scarce() { IDLE_MAX_IF_SCARCE } else { IDLE_MAX };
         Ok(())
     }
 

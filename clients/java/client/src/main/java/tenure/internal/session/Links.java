@@ -267,7 +267,7 @@ final class Links {
   /** The member of the current link has asked the client to move, for the first time. */
   void onGoing(Link link, long age, @Nullable String reason) {
     if (rest.noteGoing(age, settings.access().endpoints().size())) {
-      warnRarely("no member keeps this client: " + link.endpoint + " (" + reason + ")");
+      warnRarely("every member turns this client away: " + link.endpoint + " (" + reason + ")");
     }
   }
 
