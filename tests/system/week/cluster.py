@@ -15,6 +15,8 @@ from rig import TENURE_BIN, Member, Process, new_folder, reserve_address
 from rig.managed import Managed
 from rig.names import Names
 
+from . import balancer
+
 NAME = "lease.test"
 #: Go keeps the content of /etc/hosts for this long.
 RECORD_TTL_SECONDS = 5
@@ -89,7 +91,8 @@ class NamedCluster(Managed):
 
     def _hosts_of(self, member: Member) -> str:
         # The test itself does not see the names.
-        return f"{_host(member)},{_ip(member.number)}" if self._names else _ip(member.number)
+        addresses = f"{_ip(member.number)},{balancer.HOST}"
+        return f"{_host(member)},{addresses}" if self._names else addresses
 
     def _serve(self, member: Member) -> None:
         if member.number == 1:  # All others inherit the table.

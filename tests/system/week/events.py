@@ -17,6 +17,7 @@ from psycopg import Connection
 from rig import Member, until
 from rig.cpu import cpu_limit
 
+from .balancer import Balancer
 from .fleet import Fleet
 from .history import ACCOUNT, JOB, LEADER, REPLICAS, TTL_SECONDS, Kind
 from .service import Replica, Service
@@ -30,6 +31,10 @@ BURST = 100
 SHELL_BURST = 10
 #: A free lock should take 4 s. The rest is for a failover of the cluster, and for a busy machine.
 SILENT_SECONDS_MAX = 20
+#: A standby has sent its first probe by then.
+SETTLED_SECONDS = 1
+#: With one of three members dead, one in 243 clients has this bad luck.
+DEAD_DIALS = 5
 
 
 def deployment(fleet: Fleet) -> None:
@@ -118,6 +123,78 @@ def _connections(member: Member) -> int:
     return len(psutil.Process(member.pid).net_connections("tcp4"))
 
 
+def silent_standby(fleet: Fleet) -> None:
+    """The member of the only standby falls silent, and the leader stops."""
+    silent = fleet.cluster.follower()
+    healthy = fleet.cluster.leader()
+
+    def take_over(service: Service) -> None:
+        with contextlib.ExitStack() as stack:
+            balancer = Balancer(stack, silent)
+            leader, standby = _leave_one_standby(service, balancer)
+            standby.is_idle = True  # A request's acquire would find the silence sooner.
+            time.sleep(SETTLED_SECONDS)
+            balancer.fail_over(healthy)
+            service.stop(leader)
+            with contextlib.suppress(TimeoutError):  # The judge reports the delay.
+                until("the takeover", lambda: service.leader() == standby.name, 2 * TTL_SECONDS)
+            _restore_replicas(service, standby)
+
+    fleet.each(take_over)
+
+
+def dead_behind_one_address(fleet: Fleet) -> None:
+    """Each leader knows only a balancer. Its member is suspended for a ttl, and gets more dials."""
+    dead = fleet.cluster.follower()
+    healthy = fleet.cluster.leader()
+    leaders: dict[Service, Replica] = {}
+
+    def move_leader(service: Service) -> None:
+        old, new = _leave_one_standby(service, balancers[service])
+        service.stop(old)
+        until("the takeover", lambda: service.leader() == new.name)
+        leaders[service] = new
+
+    with contextlib.ExitStack() as stack:
+        balancers = {service: Balancer(stack, dead) for service in fleet.services}
+        fleet.each(move_leader)
+        os.kill(dead.pid, signal.SIGSTOP)
+        for balancer in balancers.values():
+            balancer.fail_over(healthy, DEAD_DIALS)
+        expired_at = time.time() + TTL_SECONDS
+        fleet.each(lambda service: _await_leaders_work(service, expired_at))
+        os.kill(dead.pid, signal.SIGCONT)
+        dead.wait_until_serving()
+        fleet.each(lambda service: _restore_replicas(service, leaders[service]))
+
+
+def _leave_one_standby(service: Service, balancer: Balancer) -> tuple[Replica, Replica]:
+    """Replaces the standbys by one that knows only the balancer. Returns the leader, and it."""
+    name = until("a leader", service.leader)
+    service.stop(*(replica for replica in service.serving if replica.name != name))
+    [leader] = service.serving
+    standby = service.start_replica(balancer.url)
+    until("the standby to campaign", service.all_campaign, pause_min=0.3)
+    return leader, standby
+
+
+def _restore_replicas(service: Service, last: Replica) -> None:
+    """Replaces the last replica by a full set, which uses the access file."""
+    service.start_replica()
+    with service.stopping(last):
+        for _ in range(REPLICAS - 1):
+            service.start_replica()
+
+
+def _await_leaders_work(service: Service, after: float) -> None:
+    """The judge compares the token of that work with the earlier ones."""
+
+    def has_worked() -> bool:
+        return any(it.lease == LEADER and it.start > after for it in service.database.sections())
+
+    until("the leader's work", has_worked, pause_min=0.5)
+
+
 def cluster_down(fleet: Fleet) -> None:
     """Meanwhile, one follower of each service stops, and its successor starts."""
 
@@ -143,18 +220,22 @@ def new_machines(fleet: Fleet) -> None:
         stopped_at = cluster.replace(member)
     backups = cluster.backups()
     until("a backup by a new machine", lambda: cluster.backups() - backups)
-
-    # By then, a grant has ended unless a new machine has extended it. The judge compares the tokens.
-    def leader_has_worked(service: Service) -> bool:
-        sections = service.database.sections()
-        return any(it.lease == LEADER and it.start > stopped_at + TTL_SECONDS for it in sections)
-
-    fleet.each(lambda it: until("the leader's work", lambda: leader_has_worked(it), pause_min=1))
+    # By then, a grant has ended unless a new machine has extended it.
+    fleet.each(lambda service: _await_leaders_work(service, stopped_at + TTL_SECONDS))
     assert len(json.loads(cluster.operate("status", "--json"))["members"]) == len(cluster.members)
     assert [file.read_bytes() for file in files] == contents, "an access file has changed"
 
 
 EVENTS: dict[str, Callable[[Fleet], None]] = {
     event.__name__: event
-    for event in (deployment, database_down, burst, silent_member, cluster_down, new_machines)
+    for event in (
+        deployment,
+        database_down,
+        burst,
+        silent_member,
+        silent_standby,
+        dead_behind_one_address,
+        cluster_down,
+        new_machines,
+    )
 }

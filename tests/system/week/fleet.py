@@ -78,7 +78,8 @@ class Fleet:
                 pause = choices.uniform(8, 20)
                 account = self.new_account()
                 for service in self.services:
-                    for replica in choices.sample(list(service.serving), 2):
+                    replicas = [it for it in service.serving if not it.is_idle]
+                    for replica in choices.sample(replicas, min(2, len(replicas))):
                         calls.append(service.charge(replica, account))
 
         with ThreadPoolExecutor(1) as thread:

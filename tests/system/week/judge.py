@@ -13,6 +13,8 @@ Rule = Callable[[History], Iterator[str]]
 
 #: How far a statement may lie from the client's step before or after it, on a busy machine.
 LAG_SECONDS = 4
+#: A standby leads this soon after the lease's end, even if its member is silent.
+TAKEOVER_SECONDS = TTL_SECONDS + 4
 #: The error of a job's first run: see audit.sql.
 JOB_ERROR = "the figures are not ready"
 #: What the drivers say during a stop or a start of PostgreSQL.
@@ -54,6 +56,17 @@ def leader_stops_without_the_cluster(history: History) -> Iterator[str]:
             allowed = TTL_SECONDS + LAG_SECONDS / 2 if section.token in tokens else 0
             if outage.start + allowed < section.start < outage.end:
                 yield f"{section} began during {outage}"
+
+
+def standby_takes_over_in_time(history: History) -> Iterator[str]:
+    """A leader that stops releases its lease before it exits."""
+    exits = {it.replica: it.end for it in history.times_of(Kind.SHUTDOWN)}
+    for earlier, later in itertools.pairwise(history.under(LEADER)):
+        exited_at = exits.get(earlier.replica, math.inf)
+        seconds = later.start - exited_at
+        is_excused = history.was_disrupted(later.replica, exited_at, later.start)
+        if seconds > TAKEOVER_SECONDS + LAG_SECONDS / 2 and not is_excused:
+            yield f"{later} began {seconds:.1f} s after the exit of {earlier.replica}"
 
 
 def leader_returns(history: History) -> Iterator[str]:
@@ -131,6 +144,7 @@ SAFETY: list[Rule] = [
     tokens_rise,
     leader_keeps_its_lease,
     leader_stops_without_the_cluster,
+    standby_takes_over_in_time,
     only_outages_repeat_a_run,
     no_request_hangs,
     requests_succeed,

@@ -73,6 +73,8 @@ class Replica(Process):
         super().__init__(stack, new_folder(stack) / f"{name}.log")
         self.name = name
         self.address = reserve_address(stack)
+        #: The background traffic leaves an idle replica out.
+        self.is_idle = False
 
     @property
     def exit_code(self) -> int | None:
@@ -122,7 +124,8 @@ class Service:
             "LC_ALL": "C.UTF-8",
         }
 
-    def start_replica(self) -> None:
+    def start_replica(self, endpoint: str | None = None) -> Replica:
+        """An `endpoint` replaces those of the access file."""
         replica = Replica(self._stack, f"{self.language}-{len(self._replicas) + 1}")
         self._replicas.append(replica)
         variables = {
@@ -130,6 +133,8 @@ class Service:
             "DATABASE_URL": f"{self.database.url}&application_name={replica.name}",
             "TENURE_HOLDER": replica.name,
         }
+        if endpoint:
+            variables["TENURE_ENDPOINTS"] = endpoint
         if self.language in SPRING:
             command = _spring_command(SPRING[self.language], variables["DATABASE_URL"])
         else:
@@ -137,6 +142,12 @@ class Service:
         replica.spawn([*self._cluster.launcher, *command], self._variables | variables)
         replica.wait_until(lambda _: replica.is_healthy())
         self.serving.append(replica)
+        return replica
+
+    def stop(self, *replicas: Replica) -> None:
+        with contextlib.ExitStack() as stack:
+            for replica in replicas:
+                stack.enter_context(self.stopping(replica))
 
     @contextlib.contextmanager
     def stopping(self, replica: Replica) -> Iterator[None]:

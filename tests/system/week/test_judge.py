@@ -72,6 +72,7 @@ CHANGES: dict[judge.Rule, list[Change]] = {
     judge.tokens_rise: [section(3, token=1), section(3, token=2), section(7, token=1)],
     judge.leader_keeps_its_lease: [section(1, token=2)],
     judge.leader_stops_without_the_cluster: [section(9, start=169, end=170), section(9, token=9)],
+    judge.standby_takes_over_in_time: [section(7, start=86, end=87)],
     judge.leader_returns: [section(10, start=174), section(10, error="aborted")],
     judge.each_occurrence_succeeds: [
         lambda history: setattr(history, "start", 0),
