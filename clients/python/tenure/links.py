@@ -334,7 +334,9 @@ class Links:
             return
         is_first, self._sent_away = link is not self._sent_away, link
         if is_first and self._rest.note_going(self._visit.age(), len(self.endpoints)):
-            self._warn_rarely(f"every member turns this client away: {self._at} ({link.away_reason})")
+            self._warn_rarely(
+                f"every member turns this client away: {self._at} ({link.away_reason})"
+            )
         if self.has_alternative():
             self._start("move", self._move)
 
