@@ -330,7 +330,7 @@ impl Machine {
             } else {
                 self.connections.failures = self.connections.failures.saturating_add(1);
             }
-            self.candidate_lost(now);
+            self.candidate_lost(now, link.heard_at);
         } else if let Some(link) = self.connections.current.take_if(|link| link.id == id) {
             self.connections.causes[link.endpoint] = Some(cause.to_owned());
             self.connections.record_end(now, &link);

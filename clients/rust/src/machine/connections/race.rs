@@ -35,10 +35,8 @@ impl Machine {
         if self.needs_candidate() {
             return self.open_candidate(now);
         }
-        if self.needs_redial() {
-            let endpoint = self.connections.cursor;
-            let link = self.connections.open_at(now, endpoint);
-            self.out.push(Effect::Open { link, endpoint });
+        if !self.connections.candidates.is_empty() {
+            self.redial(now);
         }
         // A call may begin to wait later.
         self.begin_head_start(now);
@@ -46,7 +44,11 @@ impl Machine {
 
     /// Handles a failed attempt to connect. Once all other endpoints were tried, calls that were
     /// avoiding the current connection use it anyway, because a slow member is better than none.
-    pub(super) fn candidate_lost(&mut self, now: Instant) {
+    pub(super) fn candidate_lost(&mut self, now: Instant, dialled_at: Instant) {
+        // A silent dial is replaced at once. Refused ones back off.
+        if self.connections.untried == 0 && dialled_at.after(HEAD_START) <= now {
+            self.redial(now);
+        }
         let has_link = self.connections.current.is_some();
         if !has_link && self.connections.candidates.is_empty() {
             self.end_race();
@@ -81,10 +83,17 @@ impl Machine {
             && (self.connections.avoids_silence || self.has_link_or_grant())
     }
 
-    fn needs_redial(&self) -> bool {
-        (1..CANDIDATES_MAX).contains(&self.connections.candidates.len())
+    /// Dials the next endpoint again, if a grant or a waiter needs that.
+    fn redial(&mut self, now: Instant) {
+        if self.connections.candidates.len() < CANDIDATES_MAX
             && self.needs_other_link()
             && (self.is_member_silent() || self.ttl_at_stake().is_some())
+        {
+            let endpoint = self.connections.cursor;
+            let link = self.connections.open_at(now, endpoint);
+            self.out.push(Effect::Open { link, endpoint });
+            self.begin_head_start(now);
+        }
     }
 
     /// Whether some call cannot rely on the current connection.

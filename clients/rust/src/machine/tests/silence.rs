@@ -157,10 +157,16 @@ fn overdue_extend_dials_its_only_endpoint_at_once() {
     assert_eq!(rig.at(1_999).opens(), []);
     assert_eq!(rig.at(2_500).opens(), [(LinkId(2), 0), (LinkId(3), 0)]);
     // The first dial times out. The extend returns to its connection, but the dials go on.
-    rig.at(4_000).lose(2);
+    rig.at(4_000).opens();
+    rig.lose(2);
     assert_eq!(rig.sent_one().0, 1);
-    rig.opens();
-    assert_eq!(rig.at(4_500).opens(), [(LinkId(6), 0)]);
-    rig.input(Input::Opened { link: LinkId(6) });
-    assert_eq!(rig.sent_one().0, 6);
+    assert_eq!(rig.opens(), [(LinkId(6), 0)]);
+    // After a pause of the process, all dials time out at once.
+    rig.resume_at(6_000);
+    for link in 3..=6 {
+        rig.lose(link);
+    }
+    assert_eq!(rig.at(7_500).opens().len(), 4);
+    rig.input(Input::Opened { link: LinkId(7) });
+    assert_eq!(rig.sent_one().0, 7);
 }
