@@ -143,7 +143,7 @@ def silent_standby(fleet: Fleet) -> None:
     fleet.each(take_over)
 
 
-def dead_behind_one_address(fleet: Fleet) -> None:
+def dead_backend(fleet: Fleet) -> None:
     """Each leader knows only a balancer. Its member is suspended for a ttl, and gets more dials."""
     dead = fleet.cluster.follower()
     healthy = fleet.cluster.leader()
@@ -234,7 +234,7 @@ EVENTS: dict[str, Callable[[Fleet], None]] = {
         burst,
         silent_member,
         silent_standby,
-        dead_behind_one_address,
+        dead_backend,
         cluster_down,
         new_machines,
     )
