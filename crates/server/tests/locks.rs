@@ -8,6 +8,9 @@ use support::{Node, Session, ask, call, http, token, until};
 
 const HOUR_MS: u64 = 3_600_000;
 
+/// A verb and its body.
+type Call = (&'static str, Value);
+
 fn post(node: &Node, verb: &str, body: Value) -> Value {
     node.post(&format!("/v1/{verb}"), &body.to_string()).json()
 }
@@ -109,11 +112,7 @@ fn contended_pool(node: &Node, waiters: &mut Session, count: u64) -> Vec<String>
 }
 
 /// Sends a call for each slot in one packet, and returns how many have succeeded.
-fn call_for_each_slot(
-    node: &Node,
-    tokens: &[String],
-    call: impl Fn(usize) -> (&'static str, Value),
-) -> usize {
+fn call_for_each_slot(node: &Node, tokens: &[String], call: impl Fn(usize) -> Call) -> usize {
     let mut session = node.session();
     for (slot, token) in tokens.iter().enumerate() {
         let (verb, mut body) = call(slot);
@@ -137,13 +136,13 @@ fn waiter_count(node: &Node) -> Value {
     node.get("/v1/queue?name=gpu/0").json()["total"].take()
 }
 
-fn transfer() -> (&'static str, Value) {
+fn transfer() -> Call {
     ("transfer", json!({"to": "w", "instance": "9"}))
 }
 
 #[test]
 fn concurrent_handovers_to_one_holder_choose_different_waiters() {
-    let calls: [fn(usize) -> (&'static str, Value); 3] = [
+    let calls: [fn(usize) -> Call; 3] = [
         |_| transfer(),
         |_| ("revoke", json!({"heir": "w", "now": true})),
         |slot| if slot % 2 == 0 { transfer() } else { ("release", json!({})) },
