@@ -35,7 +35,8 @@ async def older_cluster_runs_a_job_once_with_a_warning(fleet: Fleet) -> None:
 async def running_scheduler_retries_after_an_upgrade(fleet: Fleet) -> None:
     first = await fail_without_a_retry(fleet)
     await fleet.api.ask("upgrade", to=RECORDS_VERSION)
-    await eventually(lambda: fleet.replicas[0].count_plans(), NOTICE_SECONDS)
+    welcome = f'"cluster_version":{RECORDS_VERSION}'.encode()
+    await eventually(lambda: fleet.replicas[0].count_received(welcome), NOTICE_SECONDS)
     # The upgrade repeats no attempt of the older cluster by itself.
     await fleet.expect_idle(runs=1)
     await fleet.operate("run", key=first.key)
