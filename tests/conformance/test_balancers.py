@@ -24,7 +24,7 @@ TTL_MS = 15_000
 #: A client that waits 2 s for each dial has no time for one more.
 DEAD_DIALS = 5
 OPEN_DIALS_MAX = 4
-#: The relay may see a dial begin before it sees the end of the one that made room.
+#: The relay may see a dial begin before it sees that the previous dial has ended.
 LAG_SECONDS = 0.4
 HOLDERS = 30
 #: That makes about 125 failovers. One in 27 meets the dead member three times in a row.

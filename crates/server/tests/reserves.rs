@@ -1,10 +1,10 @@
 //! The reserve of connections, in each protocol.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use support::etcd::{Gateway, code};
 use support::guarded::Guarded;
 use support::juju::{Juju, MODEL, model_path};
-use support::{call, http, until};
+use support::{Session, call, http, until};
 
 const CONFIG: &str = "[limits]\nconnections = 21\n[etcd]\nlisten = '127.0.0.1:0'\n\
                       [juju]\nenabled = true\nagent_ratelimit_max = 0\n";
@@ -59,14 +59,20 @@ fn leaked_connections_leave_a_reserve() {
     assert!(log_in().0);
 }
 
+/// Claims a lease, and takes all connections. Returns the bearer token, the grant and the sessions.
+fn hold_and_fill(member: &Guarded) -> (String, Value, Vec<Session>) {
+    let token = member.token("billing", "app", &json!({"namespace": "default"})).1;
+    let granted = member.claim(&token, "default", "billing", "a");
+    let grant = json!({"name": "billing", "token": granted.json()["token"], "instance": "7"});
+    until("other connections close", || member.server().connections() == 0);
+    let sessions = (0..21).map(|_| member.session(&token)).collect();
+    (token, grant, sessions)
+}
+
 #[test]
 fn holder_extends_and_releases_beyond_the_limits() {
     for member in [Guarded::start_with(CONFIG), with_small_default()] {
-        let token = member.token("billing", "app", &json!({"namespace": "default"})).1;
-        let granted = member.claim(&token, "default", "billing", "a");
-        let grant = json!({"name": "billing", "token": granted.json()["token"], "instance": "7"});
-        until("other connections close", || member.server().connections() == 0);
-        let _sessions: Vec<_> = (0..21).map(|_| member.session(&token)).collect();
+        let (token, grant, _sessions) = hold_and_fill(&member);
 
         let hello =
             format!("GET /v1/hello HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n");
@@ -82,11 +88,7 @@ fn holder_extends_and_releases_beyond_the_limits() {
 #[test]
 fn holder_gets_a_short_session_beyond_the_limits() {
     for member in [Guarded::start_with(CONFIG), with_small_default()] {
-        let token = member.token("billing", "app", &json!({"namespace": "default"})).1;
-        let granted = member.claim(&token, "default", "billing", "a");
-        let grant = json!({"name": "billing", "token": granted.json()["token"], "instance": "7"});
-        until("other connections close", || member.server().connections() == 0);
-        let _sessions: Vec<_> = (0..21).map(|_| member.session(&token)).collect();
+        let (token, grant, _sessions) = hold_and_fill(&member);
 
         // The refused call comes first, as when a client repeats its watch on a new connection.
         let mut session = member.session(&token);

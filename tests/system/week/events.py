@@ -169,7 +169,7 @@ def dead_backend(fleet: Fleet) -> None:
 
 
 def _leave_one_standby(service: Service, balancer: Balancer) -> tuple[Replica, Replica]:
-    """Replaces the standbys by one that knows only the balancer. Returns the leader, and it."""
+    """Leaves one standby, which knows only the balancer. Returns the leader and that standby."""
     name = until("a leader", service.leader)
     service.stop(*(replica for replica in service.serving if replica.name != name))
     [leader] = service.serving

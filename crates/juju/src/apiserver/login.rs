@@ -141,7 +141,7 @@ fn user_info<S: Service>(name: &str, identity: &Identity<S>, in_model: bool) -> 
     })
 }
 
-/// The addresses of all members, with a list for each. The first is the one that the client used.
+/// One list of addresses for each member. The address that the client used comes first.
 fn servers<S: Service>(connection: &Connection<S>) -> Vec<Value> {
     let mut servers = Vec::new();
     for address in connection.host.iter().chain(&connection.service.other_members()) {

@@ -13,8 +13,8 @@
 //! ```
 //!
 //! Operators must present a token or certificate. Without authentication, overflow connections
-//! serve only the public paths and those of holders. A holder's session is short, and serves only the
-//! same calls (`session::short`).
+//! serve only the public paths and those of holders. A holder's session is short, and serves only
+//! `hello`, `extend` and `release` (`session::short`).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
