@@ -1,4 +1,5 @@
 //! `tenure backup` and `tenure restore`, with real processes.
+// promise:fencing promise:restore
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

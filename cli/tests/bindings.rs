@@ -1,4 +1,5 @@
 //! Bindings of certificates. tests/conformance and tests/system/kubernetes have those of JWTs.
+// promise:access-control
 
 use std::fs;
 

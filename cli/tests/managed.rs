@@ -1,4 +1,5 @@
 //! Invitations and `join`. tests/system/install has the system service and the renewals.
+// promise:access-control
 
 use std::fs;
 

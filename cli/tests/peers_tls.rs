@@ -1,4 +1,5 @@
 //! Mutual TLS between three member processes, with folders from `tenure init`.
+// promise:access-control
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

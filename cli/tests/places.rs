@@ -1,4 +1,5 @@
 //! Waiters keep their places across clean stops and leadership transfers, with Raft.
+// promise:waiting-in-order
 
 use crate::common::places::{Cluster, leadership_transfer, release_before_the_return, rolling_restart};
 

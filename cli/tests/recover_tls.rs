@@ -1,5 +1,6 @@
 //! Recovery and restore of a TLS cluster with one command. Clients keep their CA, certificates and
 //! bearer tokens.
+// promise:restore
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,6 @@
 //! `tenure run` against a real server. A command's process tree must be gone before the next
 //! holder's command starts, even if `tenure` fails.
+// promise:one-believer
 
 mod line_signals;
 mod locks;

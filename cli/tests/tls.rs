@@ -1,5 +1,6 @@
 //! Client TLS with real processes: the files from `init`, accepted clients, and the errors for
 //! rejected ones.
+// promise:access-control
 
 use std::fs;
 use std::io::{Read, Write};

@@ -1,4 +1,5 @@
 //! Bearer tokens with real processes: the documented setup, and the permissions of each role.
+// promise:access-control
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -31,6 +31,7 @@ func TestHolderWaiterAndObserverSurviveTheirMember(t *testing.T) {
 	equal(t, (<-waiter).Held(), true)
 }
 
+// promise:one-believer
 func TestLeaseIsLostWhenTheClusterIsSilent(t *testing.T) {
 	t.Parallel()
 	s := start("--members=1")

@@ -10,6 +10,7 @@ import (
 	"tenure"
 )
 
+// promise:one-believer
 func TestLockExcludesOthersUntilUnlock(t *testing.T) {
 	f := setUp(t)
 	const name = "a/b?c#%"

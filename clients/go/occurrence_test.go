@@ -18,6 +18,7 @@ var errBroken = errors.New("broken")
 func noJob(context.Context, *tenure.Lease, string) error     { return nil }
 func brokenJob(context.Context, *tenure.Lease, string) error { return errBroken }
 
+// promise:one-run
 func TestOccurrenceRunsUntilOneRunSucceeds(t *testing.T) {
 	f := setUp(t)
 	failed, err := f.OnceFor(ctx, "a", "v1", brokenJob)

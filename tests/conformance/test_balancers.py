@@ -2,6 +2,7 @@
 
 A Kubernetes Service does that until the dead pod is marked as not ready.
 """
+# promise:one-believer
 
 import asyncio
 import contextlib

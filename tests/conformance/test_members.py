@@ -1,4 +1,5 @@
 """Tests the clients with members that are full, and with a cluster whose version rises."""
+# promise:one-believer
 
 import asyncio
 import contextlib

@@ -1,5 +1,6 @@
 """While one app exhausts a limit, another app's leaders in every language keep their leases,
 restart, and run a new job."""
+# promise:overload
 
 import asyncio
 import contextlib

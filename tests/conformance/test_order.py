@@ -9,6 +9,7 @@ Each case has its own cluster, and waits for a lease from up to three processes:
 `steady` is never interrupted, and always joins a queue last. It overtakes any waiter that has lost
 its place.
 """
+# promise:waiting-in-order
 
 import asyncio
 import contextlib

@@ -2,6 +2,7 @@
 
 A client reaches each member through a relay, so that the test can choose its first member.
 """
+# promise:one-believer
 
 import asyncio
 import contextlib

@@ -18,6 +18,7 @@ fn refused_start(cluster: &Cluster, id: u64, under_systemd: bool) -> Option<i32>
     status.code()
 }
 
+// promise:one-believer
 #[test]
 fn voter_remembers_that_its_data_is_lost() {
     let folder = tempfile::tempdir().unwrap();

@@ -95,6 +95,7 @@ fn report_shows_leader_workers_stopped_on_followers() {
 }
 
 // The rig's calls block this thread, so the session needs another one for its extends.
+// promise:leader-changes promise:automatic-recovery
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn lease_survives_two_leader_crashes() {
     let folder = tempfile::tempdir().unwrap();

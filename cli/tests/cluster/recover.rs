@@ -1,4 +1,5 @@
 //! `tenure recover`: creates a new cluster from a survivor, but only with `--sole-survivor`.
+// promise:restore
 
 use std::path::Path;
 

@@ -1,32 +1,25 @@
-//! Checks that each promise of the contract has tests, and that the named tests and files exist.
+//! Checks that each promise of the contract has tagged tests, and that the tests and files named in
+//! docs/internals/testing.md exist.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use crate::docs::anchor;
-use crate::source::root;
+use crate::docs::{anchor, select};
+use crate::source::{relative, root};
 
-/// Lists every file of the crates, with the text of Rust files.
-fn sources(root: &Path) -> Vec<(PathBuf, String)> {
-    let mut found = Vec::new();
-    let mut folders: Vec<PathBuf> =
-        ["cli", "client", "clients", "crates", "tests"].map(|name| root.join(name)).into();
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.ends_with("node_modules") || path.ends_with("target") {
-                continue;
-            } else if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|end| end == "rs") {
-                let text = fs::read_to_string(&path).unwrap();
-                found.push((path, text));
-            } else {
-                found.push((path, String::new()));
-            }
-        }
-    }
-    found
+const PROMISES: &str = "docs/internals/promises.md";
+/// The start of a tag. The promise's name follows it.
+const TAG: &str = "promise:";
+
+fn read(page: &str) -> String {
+    fs::read_to_string(root().join(page)).unwrap()
+}
+
+/// Every text file of the project except the pages, with its text.
+fn sources() -> Vec<(PathBuf, String)> {
+    let with_text = |file: PathBuf| fs::read_to_string(&file).ok().map(|text| (file, text));
+    select(|path| !path.ends_with(".md")).into_iter().filter_map(with_text).collect()
 }
 
 /// The code spans of a Markdown text.
@@ -40,43 +33,59 @@ fn is_a_tests_name(word: &str) -> bool {
         && word.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_')
 }
 
-#[test]
-fn named_tests_and_files_exist() {
-    let root = root();
-    let read = |page| fs::read_to_string(root.join(page)).unwrap();
-    let pages = ["docs/internals/promises.md", "docs/internals/testing.md"].map(read).concat();
-    let sources = sources(&root);
-    let is_there = |name: &str| {
-        let (function, script) = (format!("fn {name}("), Path::new(name));
-        sources.iter().any(|(path, text)| text.contains(&function) || path.ends_with(script))
-    };
-    let missing: Vec<&str> = quoted(&pages).filter(|word| is_a_tests_name(word) && !is_there(word)).collect();
-    assert!(missing.is_empty(), "these tests do not exist: {missing:?}");
-    // The pages name invariants by a suffix of their path.
-    let ends = |word: &&str| word.ends_with(".rs") && !word.contains([' ', '*']);
-    let missing: Vec<&str> = quoted(&pages)
-        .filter(ends)
-        .filter(|file| !sources.iter().any(|(path, _)| path.ends_with(file)))
-        .collect();
-    assert!(missing.is_empty(), "these files do not exist: {missing:?}");
+/// The words of the comment lines that start with a tag, in any of the project's languages.
+fn tags(text: &str) -> impl Iterator<Item = &str> {
+    let comments = text.lines().map(str::trim_start).filter_map(|line| line.split_once(' '));
+    comments
+        .filter(|(marker, rest)| ["//", "#"].contains(marker) && rest.starts_with(TAG))
+        .flat_map(|(_, rest)| rest.split_whitespace())
 }
 
-/// A section of the contract makes a guarantee if it has bold text, "always" or "never". A paragraph
-/// of the map must then link to that section, and name a test.
 #[test]
-fn every_guarantee_names_a_test() {
-    let contract = fs::read_to_string(root().join("docs/reference/contract.md")).unwrap();
-    let map = fs::read_to_string(root().join("docs/internals/promises.md")).unwrap();
-    let is_test = |word: &str| is_a_tests_name(word) || word.contains(".rs") || word.contains("tests");
+fn named_tests_and_files_exist() {
+    let page = read("docs/internals/testing.md");
+    let sources = sources();
+    let is_there = |name: &str| {
+        let function = format!("fn {name}(");
+        sources.iter().any(|(path, text)| text.contains(&function) || path.ends_with(name))
+    };
+    // The page may name a file by a suffix of its path.
+    let is_file = |word: &str| word.ends_with(".rs") && !word.contains([' ', '*']);
+    let named = quoted(&page).filter(|word| is_a_tests_name(word) || is_file(word));
+    let missing: Vec<&str> = named.filter(|word| !is_there(word)).collect();
+    assert!(missing.is_empty(), "these tests or files do not exist: {missing:?}");
+}
+
+/// A section of the contract makes a guarantee if it has bold text, "always" or "never".
+#[test]
+fn every_guarantee_has_a_tag() {
+    let promises = read(PROMISES);
     let mut checked = 0;
-    for section in contract.to_lowercase().split("\n#") {
+    for section in read("docs/reference/contract.md").to_lowercase().split("\n#") {
         let mut words = section.split(|it: char| !it.is_alphanumeric() && it != '_');
         if section.contains("**") || words.any(|word| word == "always" || word == "never") {
             let link = format!("contract.md#{})", anchor(section.lines().next().unwrap()));
-            let has_test = map.split("\n\n").any(|entry| entry.contains(&link) && quoted(entry).any(is_test));
-            assert!(has_test, "docs/internals/promises.md names no test for ({link}");
+            let is_its_row = |row: &str| row.contains(&link) && quoted(row).any(|it| it.starts_with(TAG));
+            assert!(promises.lines().any(is_its_row), "{PROMISES} has no tag for ({link}");
             checked += 1;
         }
     }
     assert!(checked >= 13, "only {checked} guarantees were found");
+}
+
+#[test]
+fn every_promise_has_a_test_and_every_tag_a_promise() {
+    let page = read(PROMISES);
+    let rows = page.lines().filter(|line| line.contains("contract.md#"));
+    let promises: BTreeSet<&str> = rows.flat_map(quoted).collect();
+    let mut untested = promises.clone();
+    for (file, text) in sources() {
+        let name = relative(&file);
+        for tag in tags(&text) {
+            assert!(promises.contains(tag), "{name}: {PROMISES} does not list {tag}");
+            assert!(name.contains("test") || text.contains("#[test]"), "{name} has {tag}, but no test");
+            untested.remove(tag);
+        }
+    }
+    assert!(untested.is_empty(), "no test has these tags: {untested:?}");
 }

@@ -31,7 +31,7 @@ fn tracked(folder: &Path, inherited: &str) -> Vec<PathBuf> {
 }
 
 /// The project's files whose relative paths pass the filter.
-fn select(filter: impl Fn(&str) -> bool) -> Vec<PathBuf> {
+pub(crate) fn select(filter: impl Fn(&str) -> bool) -> Vec<PathBuf> {
     let mut files = tracked(&root(), ".git");
     files.retain(|file| filter(&relative(file)));
     assert!(!files.is_empty(), "no file was found");

@@ -11,6 +11,7 @@ const test = testsOn(servers);
 describe("locks", { concurrency: true }, () => {
   after(() => servers[Symbol.asyncDispose]());
 
+  // promise:one-believer
   test("a lease excludes others until its block ends", async (client) => {
     const name = "a/b?c#%";
     const lease = await client.lock(name, LONG);

@@ -28,6 +28,7 @@ const fail = (): Promise<never> => Promise.reject(new RangeError());
 describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
   after(() => servers[Symbol.asyncDispose]());
 
+  // promise:one-run
   test("an occurrence runs until one run succeeds", async (client) => {
     await assert.rejects(client.onceFor("a", KEY, fail), RangeError);
     const job: Job<number> = async (_, key) => {

@@ -1,4 +1,5 @@
 """A forked child holds nothing, and does nothing to its parent's connection."""
+# promise:one-believer
 
 import asyncio
 import concurrent.futures

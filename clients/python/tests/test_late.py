@@ -1,4 +1,5 @@
 """A claim that a stalled connection delivers after its deadline, against a real server."""
+# promise:linearizability
 
 import asyncio
 

@@ -1,4 +1,5 @@
 """Named occurrences, and the end of a job in an outage, against a real server."""
+# promise:one-run
 
 import asyncio
 import contextlib

@@ -1,4 +1,5 @@
 """A child inherits no lock of the client's threads, and a fork harms neither side."""
+# promise:one-believer
 
 import contextlib
 import json

@@ -103,6 +103,7 @@ impl Clock for HolderClock {
     }
 }
 
+// promise:no-early-expiry
 #[cfg(test)]
 mod tests {
     use super::*;

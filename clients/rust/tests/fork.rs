@@ -1,6 +1,7 @@
 //! A forked child cannot use its parent's session, and does not disturb it.
 //!
 //! This is the only test of its program, so no other thread holds a lock during the fork.
+// promise:one-believer
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 

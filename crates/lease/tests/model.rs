@@ -1,6 +1,7 @@
 //! Model-based test. The table and a naive reference model (the *twin*) get the same random
 //! batches, and must agree on everything. So must a table that was loaded from a snapshot at a
 //! random moment.
+// promise:fencing promise:no-early-expiry
 
 pub(crate) mod twin;
 

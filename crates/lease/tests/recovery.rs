@@ -1,5 +1,6 @@
 //! Tests how a restore protects holders that may still believe in their grants. `model.rs` covers
 //! the rest of recovery.
+// promise:fencing promise:restore
 
 use lease::batches::{Batch, Command, Request};
 use lease::*;

@@ -155,6 +155,7 @@ impl LeaseClock {
     }
 }
 
+// promise:one-believer promise:no-early-expiry
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -193,6 +194,7 @@ mod tests {
         assert_eq!(clock.stamp(time(500), at(10_100)), time(600));
     }
 
+    // promise:late-expiry
     #[test]
     fn two_batches_in_flight_over_a_stall_take_at_most_a_second() {
         let mut clock = clock();

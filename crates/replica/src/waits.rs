@@ -176,6 +176,7 @@ pub(crate) fn notify_free(due: DueWaits, reading: Reading) {
     }
 }
 
+// promise:waiting-in-order
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Mutex};

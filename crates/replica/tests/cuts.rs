@@ -1,4 +1,5 @@
 //! Tests how members detect and report network partitions.
+// promise:automatic-recovery
 
 use std::time::{Duration, Instant};
 

@@ -274,6 +274,7 @@ async fn snapshot_write_error_stops_the_member_without_loss() {
     member.stop().await;
 }
 
+// promise:no-early-expiry promise:late-expiry
 #[tokio::test]
 async fn stalled_disk_expires_no_lease_early() {
     let disks = Disks::default();

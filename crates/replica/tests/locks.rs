@@ -1,4 +1,5 @@
 //! Tests cluster version 3 on three members: its start, its upgrade, pools and finished jobs.
+// promise:once-a-period
 
 use std::time::Duration;
 

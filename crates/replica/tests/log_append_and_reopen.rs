@@ -1,4 +1,5 @@
 //! Acknowledged entries, votes, commit marks, truncations and purges survive a restart.
+// promise:durability
 
 use std::sync::{Arc, mpsc};
 

@@ -1,6 +1,7 @@
 //! Flips every bit of a log with three segments and a spare, one at a time. Each flip is reported
 //! with file and offset, is harmless, or is reported as an unprovable tail. None loses data
 //! silently.
+// promise:corruption
 
 use std::collections::BTreeMap;
 use std::thread;

@@ -1,5 +1,6 @@
 //! A full disk is not fatal. The log reports it as soon as preallocation fails. Records wait once
 //! the current segment is full, and writing resumes automatically.
+// promise:durability
 
 use std::io;
 use std::sync::{Arc, mpsc};

@@ -1,6 +1,7 @@
 //! A failed write or sync stops the log. The fatal hook is called once, then every pending append
 //! gets the error, and nothing more is written. Acknowledged records survive a following kill or
 //! power cut.
+// promise:durability promise:corruption
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};

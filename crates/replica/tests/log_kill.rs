@@ -1,5 +1,6 @@
 //! Tests a real process on a real folder. A kill at any moment loses no acknowledged record, and a
 //! failed sync ends the process. The test binary runs itself as the child process (the *victim*).
+// promise:durability
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;

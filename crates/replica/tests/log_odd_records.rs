@@ -1,4 +1,5 @@
 //! Tests invalid, very large and empty appends.
+// promise:durability
 
 use std::io::ErrorKind;
 use std::sync::{Arc, mpsc};

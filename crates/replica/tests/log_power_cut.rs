@@ -1,6 +1,7 @@
 //! Writes random records, cuts the power at a random moment, and loses a random part of the
 //! unsynced data. The recovered state must lie between the acknowledged and the submitted state.
 //! The test then repeats on the recovered log.
+// promise:durability
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,6 @@
 //! A seal follows every vote, truncation, purge and orderly stop. Damage before a seal is reported,
 //! and never cut off as an unprovable tail.
+// promise:corruption
 
 use crate::log_support::{Harness, cutting, entry, id, model_of, open_memory, segment, vote};
 use replica::log::{Log, MemoryDisk, OpenError, Record};

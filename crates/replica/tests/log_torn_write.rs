@@ -1,5 +1,6 @@
 //! Interrupts every write at every byte. The torn write is cut off, no acknowledged record is lost,
 //! and the log stays writable.
+// promise:durability promise:corruption
 
 use std::sync::{Arc, Mutex};
 

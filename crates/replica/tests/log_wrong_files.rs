@@ -1,5 +1,6 @@
 //! Tests segments that are missing, short, swapped, foreign or too new. The error names the file,
 //! the found and expected values, and the remedy. The files stay unchanged.
+// promise:corruption
 
 use std::sync::Arc;
 

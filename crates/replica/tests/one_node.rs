@@ -118,6 +118,7 @@ async fn another_instance_cannot_act_on_a_grant() {
     member.stop().await;
 }
 
+// promise:late-expiry
 #[tokio::test]
 async fn expiry_answers_a_wait() {
     let folder = tempfile::tempdir().unwrap();
@@ -157,6 +158,7 @@ async fn wait_is_not_answered_before_its_revision() {
     member.stop().await;
 }
 
+// promise:fencing promise:durability
 #[tokio::test]
 async fn acknowledged_changes_survive_a_restart() {
     let folder = tempfile::tempdir().unwrap();

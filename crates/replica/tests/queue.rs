@@ -1,4 +1,5 @@
 //! Tests queues, transfers and watches on a single replica.
+// promise:waiting-in-order
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
 //! Backs up a running replica, restores a new cluster from the backup, and rejects invalid backups.
+// promise:restore
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
 //! Tests that a member that cannot follow the log executes nothing for a revoked credential.
+// promise:access-control
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{ask, claim, extend, token};

@@ -106,6 +106,7 @@ pub(crate) fn is_same(one: &str, other: &str) -> bool {
     one == other || (!(one.is_ascii() && other.is_ascii()) && composed(one) == composed(other))
 }
 
+// promise:one-believer
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

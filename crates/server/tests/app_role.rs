@@ -1,5 +1,6 @@
 //! An app sees and changes only its own leases. `identity` tests which calls it may make; these
 //! tests cover the calls that it may make, and that could reach other leases.
+// promise:access-control
 
 use std::io::{BufRead, BufReader};
 

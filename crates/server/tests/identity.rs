@@ -1,5 +1,6 @@
 //! Tests every role, operation and scope over HTTP and sessions against an independent permission
 //! table. A denial must not depend on whether the lease exists.
+// promise:access-control
 
 mod cases;
 

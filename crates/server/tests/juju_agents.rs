@@ -1,4 +1,5 @@
 //! Authentication and authorization in Juju's API, where the password is a Tenure token.
+// promise:access-control
 
 use std::fs;
 use std::io::{Read, Write};

@@ -1,4 +1,5 @@
 //! Overload: the errors, the priority of commands, and recovery.
+// promise:overload
 
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, token};

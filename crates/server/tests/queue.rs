@@ -1,4 +1,5 @@
 //! Queues, transfers, revokes, watches and fencing, as clients see them.
+// promise:waiting-in-order
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;

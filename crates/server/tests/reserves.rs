@@ -1,4 +1,5 @@
 //! The reserve of connections, in each protocol.
+// promise:overload
 
 use serde_json::{Value, json};
 use support::etcd::{Gateway, code};

@@ -1,4 +1,5 @@
 //! Client tokens: creation, listing, quotas, revocation and failed authentication.
+// promise:access-control
 
 use std::fs;
 use std::io::{Read, Write};

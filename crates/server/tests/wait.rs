@@ -1,4 +1,5 @@
 //! When a wait completes. Juju's agents depend on this to learn that a lease has expired.
+// promise:waiting-in-order
 
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, token, until};

@@ -1,4 +1,5 @@
 """Rule 26: a job that may start only once, and only after its marker's cooldown is certain."""
+# promise:one-run
 
 from rig import eventually
 

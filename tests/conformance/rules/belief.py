@@ -1,4 +1,5 @@
 """Rules 3 to 9: when a client may believe that it holds a lease."""
+# promise:one-believer
 
 import asyncio
 import time

@@ -1,4 +1,5 @@
 """Rule 11: answers that report a grant after their call has ended."""
+# promise:linearizability
 
 import asyncio
 import contextlib

@@ -1,4 +1,5 @@
 """Rules 24 and 25: the key of an occurrence, and the two leases under which its job runs."""
+# promise:one-run
 
 import asyncio
 import json

@@ -1,4 +1,5 @@
 """Rule 20: jobs that run once a period."""
+# promise:once-a-period
 
 import asyncio
 import time

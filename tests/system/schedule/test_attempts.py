@@ -1,4 +1,5 @@
 """The number and the pace of a job's attempts do not depend on the number of its replicas."""
+# promise:job-gets-done
 
 import contextlib
 import itertools

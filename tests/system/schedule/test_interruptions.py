@@ -1,4 +1,5 @@
 """With the clients of each version, an interrupted job continues, but does not repeat all night."""
+# promise:job-gets-done
 
 import contextlib
 import itertools

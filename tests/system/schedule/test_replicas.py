@@ -1,4 +1,5 @@
 """`tenure run --repeat` and a program in each language share one job, in real time."""
+# promise:one-run
 
 import contextlib
 import os

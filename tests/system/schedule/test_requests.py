@@ -1,4 +1,5 @@
 """A request to run a job now causes one run, or the job's record says why it did not."""
+# promise:job-gets-done
 
 import contextlib
 import json

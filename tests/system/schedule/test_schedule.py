@@ -2,6 +2,7 @@
 
 Needs Debian's faketime, iproute2 and tzdata.
 """
+# promise:one-run
 
 import contextlib
 from datetime import date

@@ -1,4 +1,5 @@
 //! `pg_dump` and `pg_restore` under running servers.
+// promise:database-failover
 
 use std::fs;
 

@@ -1,4 +1,5 @@
 //! Failures of a server and of the database.
+// promise:postgresql promise:database-failover
 
 use std::net::TcpListener;
 

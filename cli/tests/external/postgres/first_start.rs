@@ -1,4 +1,5 @@
 //! A server creates a cluster with a configured id only at its first start.
+// promise:postgresql
 
 use std::fs;
 

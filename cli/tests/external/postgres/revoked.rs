@@ -1,4 +1,5 @@
 //! A server without its database cannot learn that a token was revoked.
+// promise:access-control
 
 use std::fs;
 

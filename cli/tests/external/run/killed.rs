@@ -1,4 +1,5 @@
 //! Sends SIGKILL to the processes of `tenure run`. The command's descendants must not outlive them.
+// promise:one-believer
 
 use std::os::unix::process::CommandExt;
 

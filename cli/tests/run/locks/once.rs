@@ -1,4 +1,5 @@
 //! `tenure run --once-per`.
+// promise:once-a-period
 
 use std::os::unix::process::CommandExt;
 

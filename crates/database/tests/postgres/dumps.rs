@@ -1,4 +1,5 @@
 //! `pg_restore` under open connections. It loads the rows first, and adds the primary keys last.
+// promise:database-failover
 
 use database::temporary::Server;
 use database::{Postgres, Projection, check_mirror, schema};

@@ -1,4 +1,5 @@
 //! The engine's statements on a primary with a standby.
+// promise:database-failover
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
 //! The client's example `fence_postgres`, with the function that `tenure sql` prints and real leases.
+// promise:one-believer
 
 #[allow(dead_code, reason = "the example's main is not run")]
 #[path = "../../../../clients/rust/examples/fence_postgres.rs"]
@@ -88,6 +89,7 @@ async fn contend(server: &Server, handle: &Handle, round: u64, has_expiry: bool)
     server.psql("SELECT count FROM counter").unwrap().parse().unwrap()
 }
 
+// promise:fencing
 #[tokio::test]
 async fn fifty_contended_increments_are_all_kept() {
     let (server, member) = (start(), RaftMember::start(Window::default()).await);

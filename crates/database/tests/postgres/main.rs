@@ -1,5 +1,6 @@
 //! Tests against real PostgreSQL servers, which each test starts for itself. Run them with
 //! `cargo test --test external`.
+// promise:postgresql
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 

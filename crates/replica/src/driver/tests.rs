@@ -282,6 +282,7 @@ fn resent_extends_let_the_engine_look_for_a_new_leader() {
     assert_eq!(asked.lock().unwrap().len(), 1);
 }
 
+// promise:overload
 /// Runs on a follower of a leader that never responds.
 #[test]
 fn overload_rejects_reads_then_claims_but_not_extends() {

@@ -1,3 +1,5 @@
+// promise:waiting-in-order
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use lease::{EventKind, Holder, Token};

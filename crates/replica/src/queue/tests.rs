@@ -1,3 +1,5 @@
+// promise:waiting-in-order
+
 mod done;
 mod places;
 mod pool_model;

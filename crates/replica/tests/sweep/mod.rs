@@ -3,6 +3,7 @@
 //!
 //! Opening the folder must either keep all acknowledged data, or fail and name the file and, if
 //! possible, the offset. docs/reference/contract.md lists the exceptions.
+// promise:corruption
 
 mod bytes;
 mod folder;

@@ -1,4 +1,5 @@
 //! The rules of bindings, and the checks of a JWT.
+// promise:access-control
 
 use data_encoding::BASE64URL_NOPAD as BASE64;
 use ring::signature::{Ed25519KeyPair, KeyPair};

@@ -293,6 +293,7 @@ fn invalid_value_names_what_it_overrides() {
 }
 
 /// Row 37, without TLS: callers would be unauthenticated.
+// promise:access-control
 #[test]
 fn plain_non_loopback_listener_needs_a_flag() {
     for listen in ["0.0.0.0:7400", "[::]:7400", "192.0.2.1:7400"] {
@@ -339,6 +340,7 @@ fn initial_voters_need_cluster_and_member() {
     assert_eq!(load(dev(), &[]).unwrap().peer_listen, None, "a single member needs no peer port");
 }
 
+// promise:access-control
 #[test]
 fn plain_non_loopback_peer_listener_needs_a_flag() {
     let flags =

@@ -1,6 +1,7 @@
 //! Corrupts every byte of the identity and lock files. Each corruption must be harmless, be
 //! rejected with the file's name, or be caught by the identity in the log. `replica` has the same
 //! tests for the log and snapshots.
+// promise:corruption
 
 use std::sync::Arc;
 use std::sync::mpsc::channel;

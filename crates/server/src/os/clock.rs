@@ -77,6 +77,7 @@ pub(crate) fn wall_millis() -> u64 {
     std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64)
 }
 
+// promise:no-early-expiry
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,5 @@
 //! Tests that need control over the bytes of a connection, and their clients.
+// promise:access-control
 
 mod etcd_port;
 mod heads;

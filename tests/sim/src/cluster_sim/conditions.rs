@@ -10,6 +10,7 @@
 //! | after pauses, the leader's disk hangs, and it reaches only a bare quorum | another voter takes over |
 //! | random crashes, pauses and partitions are added | the rules of safety |
 //! | the condition ends | within two minutes, a killed leader is replaced as fast as before |
+// promise:late-expiry promise:leader-changes
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};

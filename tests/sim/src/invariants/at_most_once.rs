@@ -1,4 +1,5 @@
 //! An attempt takes effect at most once, and never if the response said that nothing was done.
+// promise:linearizability
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,6 +5,7 @@
 //! checked in true time, because a holder measures its run on its own clock.
 //!
 //! This check follows the log. `cooldowns_seen` checks the first rule by what clients saw.
+// promise:once-a-period
 
 use std::collections::{BTreeMap, BTreeSet};
 

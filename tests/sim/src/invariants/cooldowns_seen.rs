@@ -2,6 +2,7 @@
 //!
 //! This is judged in true time, by what clients sent and saw. The cooldown counts from the sending of
 //! the release. The log only tells which grants an operator has revoked.
+// promise:once-a-period
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,6 @@
 //! Acknowledged changes are durable. The same log produces a byte-identical table on every member,
 //! whether replayed from the start or from a snapshot.
+// promise:durability
 
 use lease::Table;
 

@@ -1,5 +1,6 @@
 //! Every entry has the same effects as in the reference model, a naive implementation of the rules
 //! from the tests of `lease`.
+// promise:linearizability
 
 // A crate cannot import another crate's tests, so the model is included by path.
 #[path = "../../../../crates/lease/tests/model/twin/mod.rs"]

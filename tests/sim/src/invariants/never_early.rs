@@ -1,5 +1,6 @@
 //! No grant ends early. It lasts at least ttl / (1 + rho) of true time from when its last
 //! acknowledged request was sent. The exceptions are a release, a transfer and an immediate revoke.
+// promise:no-early-expiry
 
 use std::collections::BTreeMap;
 

@@ -4,6 +4,7 @@
 //!   long the network delays them. This is judged by what clients sent and saw. The log only tells
 //!   which grants the contract exempts.
 //! * No command takes effect after its `not_after`.
+// promise:linearizability
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! One run for each occurrence (promise 13).
+//! One run for each occurrence.
 //!
 //! The check reads no table and no log. It judges the runs that clients started and the responses
 //! that they saw, in true time. It does so at the end of a seed, because a runner may learn that
@@ -13,6 +13,7 @@
 //! | every call returns once faults have ended | |
 //!
 //! The first three also allow for a revoke of a run's grant, and for commits that the store lost.
+// promise:one-run
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,5 +1,6 @@
 //! An unpinned grant expires on time: within ttl / (1 - rho) of its last applied claim or extend.
 //! The bound also allows for a tick, a commit and any time of disruption.
+// promise:late-expiry promise:leader-changes
 
 use std::collections::BTreeMap;
 

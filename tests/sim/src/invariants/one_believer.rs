@@ -1,5 +1,6 @@
 //! Mutual exclusion: at any instant of true time, at most one client believes that it holds a
 //! lease. Grants revoked with immediate effect are exempt. The check compares clients, not tokens.
+// promise:one-believer
 
 use lease::Token;
 

@@ -1,5 +1,6 @@
 //! Replicas agree. An entry has the same effects on every member. A table loaded from disk or from
 //! another member's snapshot equals the result of replaying the log.
+// promise:linearizability
 
 use std::collections::BTreeMap;
 

@@ -16,6 +16,7 @@
 //! A grant violates the order if it passes a waiter that was queued before the grant's client first
 //! asked. A client asks for the first time again after it was served or has timed out, so it cannot
 //! reuse a place either.
+// promise:waiting-in-order
 
 use std::collections::BTreeMap;
 

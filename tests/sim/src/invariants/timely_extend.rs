@@ -1,5 +1,6 @@
 //! If an extend reaches the leader with more than 1 s of its grant left, the grant does not expire
 //! first. This holds however long the log or the leader stalls.
+// promise:late-expiry
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
 //! Each grant has a higher token than all earlier grants.
+// promise:fencing
 
 use lease::{EventKind, Token};
 

@@ -1,4 +1,5 @@
 //! H10, cooldowns.
+// promise:once-a-period
 
 use std::collections::BTreeMap;
 

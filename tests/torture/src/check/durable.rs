@@ -1,4 +1,5 @@
 //! H3, durable.
+// promise:durability
 
 use std::collections::{BTreeMap, BTreeSet};
 

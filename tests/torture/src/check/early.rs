@@ -1,4 +1,5 @@
 //! H4, never early.
+// promise:no-early-expiry
 
 use std::collections::BTreeMap;
 

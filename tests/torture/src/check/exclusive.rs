@@ -1,4 +1,5 @@
 //! H1, exclusive.
+// promise:one-believer
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
 //! H2, fencing.
+// promise:fencing
 
 use std::collections::BTreeMap;
 

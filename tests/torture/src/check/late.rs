@@ -1,4 +1,5 @@
 //! H5: the delay of an expiry is bounded.
+// promise:late-expiry
 
 use std::collections::{BTreeMap, BTreeSet};
 

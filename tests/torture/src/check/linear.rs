@@ -1,4 +1,5 @@
 //! H6, linearizable.
+// promise:linearizability
 
 use super::evidence::LogEntry;
 use super::{Evidence, Finding};

@@ -1,4 +1,5 @@
 //! H8, liveness.
+// promise:automatic-recovery
 
 use std::collections::{BTreeMap, BTreeSet};
 

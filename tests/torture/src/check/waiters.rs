@@ -1,4 +1,5 @@
 //! H7, waiters.
+// promise:waiting-in-order
 
 use super::evidence::Op;
 use super::{Evidence, Finding, MS, Part};

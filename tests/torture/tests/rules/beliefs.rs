@@ -150,6 +150,7 @@ fn h2_resource_accepts_an_older_token() {
     );
 }
 
+// promise:no-early-expiry
 #[test]
 fn h4_a_grant_that_ends_while_its_holder_believes() {
     let script = "

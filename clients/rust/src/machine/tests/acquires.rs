@@ -226,6 +226,7 @@ fn still_held_is_definite_after_old_attempts_expire() {
     assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == Code::StillHeld));
 }
 
+// promise:linearizability
 #[test]
 fn still_held_is_unknown_while_an_old_attempt_can_win() {
     let mut rig = Rig::connected(1);

@@ -1,4 +1,5 @@
 //! How long belief lasts, and what ends it.
+// promise:one-believer
 
 use api::calls::{Call, Reply};
 use api::wire::Code;

@@ -1,4 +1,5 @@
 //! A session stays with one cluster, or with a recovered cluster that continues it.
+// promise:one-believer
 
 use api::calls::Call;
 

@@ -8,6 +8,7 @@
 //! Checked at the end:
 //! * No other call that took effect was reported as refused or unavailable.
 //! * The cluster has no grant of this session that the caller does not know about.
+// promise:one-believer promise:linearizability
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,3 +1,5 @@
+// promise:overload
+
 use lease::{Claim, Holder, Instance, Name, Namespace, SWEEP_MAX, Seq, Successor, Token, Ttl};
 
 use super::*;

@@ -1,4 +1,5 @@
 //! Tests a leader's claims: their batches, and acquires that lose their caller before the grant.
+// promise:waiting-in-order
 
 mod batches;
 mod keep_alive_delay;

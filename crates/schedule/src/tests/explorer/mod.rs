@@ -74,6 +74,7 @@ mod slow {
     ];
     const SEEDS_FOR_A_BUG: u64 = 6_000;
 
+    // promise:job-gets-done
     #[test]
     fn random_nights_keep_the_promises() {
         let first = variable("PROPTEST_RNG_SEED", 1) << 32;
@@ -94,6 +95,7 @@ mod slow {
         }
     }
 
+    // promise:job-gets-done
     #[test]
     fn planted_bugs_are_caught() {
         let mut missed = Vec::new();

@@ -1,3 +1,5 @@
+// promise:access-control
+
 use super::*;
 use crate::identity::Source;
 

@@ -1,4 +1,5 @@
 //! Tests of mutual TLS between members, over loopback sockets.
+// promise:access-control
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
 //! Quotas, visibility and auditing, on a fake replica.
+// promise:access-control
 
 use std::path::Path;
 use std::sync::{Arc, mpsc};

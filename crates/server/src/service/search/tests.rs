@@ -1,4 +1,5 @@
 //! Long searches leave the table's lock, and find the same leases as short ones.
+// promise:overload
 
 use std::sync::{Arc, Barrier, mpsc};
 use std::time::Duration;

@@ -9,6 +9,7 @@
 //! | any entry, with an asynchronous standby | the runs of the job calls that were pending at its time |
 //! | a term that is ahead of the new primary's clock | that terms, tokens and revisions exceed the lost ones |
 //! | every entry since the cluster was created | that the loss is reported, and that revisions exceed the lost ones |
+// promise:postgresql promise:database-failover
 
 use lease::{Outcome, Revision, Time};
 use replica::Answer;

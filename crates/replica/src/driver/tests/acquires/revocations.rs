@@ -58,6 +58,7 @@ fn acquire(rig: &Rig, pool: Option<crate::PoolRequest>) -> oneshot::Receiver<Ans
     answered
 }
 
+// promise:access-control
 #[test]
 fn no_command_follows_a_revocation_in_flight() {
     let mut rig = with_credential(Rig::leading());

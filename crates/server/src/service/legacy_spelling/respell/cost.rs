@@ -1,5 +1,6 @@
 //! The work that a call does for names outside ASCII. It is counted in allocations, because each
 //! search for a spelling needs some, and a count does not depend on the machine's load.
+// promise:overload
 
 use std::sync::{Arc, mpsc};
 

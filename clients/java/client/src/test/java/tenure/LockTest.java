@@ -44,6 +44,7 @@ final class LockTest {
     }
   }
 
+  // promise:one-believer
   @Test
   void leaseOutlastsItsClosedClient(TestServer server) throws Exception {
     Tenure client = Steps.patient(server).open();
