@@ -1,5 +1,5 @@
-// The twelve questions of docs/reference/monitoring.md. Each test causes a real fault, and then reads the
-// Grafana panel's query, the alert and the member's own dashboard.
+// Twelve questions that an operator must be able to answer. Each test causes a real fault, and
+// then reads the Grafana panel's query, the alert and the member's own dashboard.
 
 /** @import { Member } from "./support/cluster.js" */
 import assert from "node:assert/strict";

@@ -15,9 +15,9 @@ fn readiness_script(port: u16) -> String {
     script.replace("b.example:7400", &format!("localhost:{port}")).replace("/etc/tenure", "tenure")
 }
 
-/// The same step with the credentials that docs/reference/certificates.md adds.
+/// The same step with the credentials that docs/reference/earlier-releases.md adds.
 fn authenticated(script: &str) -> String {
-    let page = include_str!("../../../docs/reference/certificates.md");
+    let page = include_str!("../../../docs/reference/earlier-releases.md");
     let flags = page.split('`').find(|code| code.starts_with("--cert ")).expect("the flags exist");
     format!(". ./tenure/operator.env; {} {flags}", script.trim_end())
 }

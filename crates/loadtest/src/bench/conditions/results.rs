@@ -62,10 +62,12 @@ pub(super) enum Outcome {
     },
 }
 
-/// The figures of a cluster that served. docs/reference/benchmarks.md defines them.
+/// The figures of a cluster that served.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Measurements {
+    /// From the launch until all leases are held.
     pub(super) start: Timing,
+    /// The number of new terms during the condition.
     pub(super) elections: u64,
     pub(super) lost: usize,
     /// The client's reason for the first loss.
