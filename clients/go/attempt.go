@@ -25,7 +25,7 @@ type request struct {
 	pauseMax   time.Duration // the longest pause between attempts; 0 means no limit
 	nextSeq    func() uint64 // set for claims and acquires
 
-	// waits marks a request of a call that waits for a lease. It ends with ErrOtherCluster.
+	// waits marks a request of a call that waits for a lease. ErrOtherCluster ends it at once.
 	waits bool
 
 	// triesAllMembers makes "unauthenticated" final only if every member rejects the client.

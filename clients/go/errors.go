@@ -17,8 +17,8 @@ var (
 	// ErrUnknown means that the call may have taken effect, or may still do so. If a failed lock
 	// call has won a grant, the client releases it.
 	ErrUnknown = errors.New("tenure: outcome unknown")
-	// ErrOtherCluster means that every endpoint belongs to another cluster, as after a restore. Only
-	// calls that wait return it. A retry cannot succeed: restart the program.
+	// ErrOtherCluster means that every endpoint belongs to another cluster, as after a restore.
+	// A retry cannot succeed: restart the program.
 	ErrOtherCluster = errors.New("tenure: another cluster")
 )
 

@@ -124,7 +124,9 @@ func TestWaitingCallsFailIfEveryEndpointHasAnotherCluster(t *testing.T) {
 	equal(t, c.Health().Healthy, false)
 	trying, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
-	is(t, failure(client.TryLock(trying, "a")), tenure.ErrUnavailable)
+	err := failure(client.TryLock(trying, "a"))
+	is(t, err, tenure.ErrOtherCluster)
+	is(t, err, context.DeadlineExceeded)
 
 	// The client's own cluster returns, so that Close can finish its releases.
 	first.target.Store(proxyTo(shared.members[0].Clients))

@@ -20,6 +20,9 @@ func (c *call) outcome(ctx context.Context) error {
 		failure := &Error{Kind: ErrUnavailable, Problem: c.last, cause: contextError(ctx)}
 		if len(c.unanswered) > 0 {
 			failure.Kind = ErrUnknown
+		} else if foreign := c.cluster.otherCluster(); foreign != nil && ctx.Err() != context.Canceled {
+			// With ErrUnavailable, the program would retry for ever.
+			return &Error{Kind: ErrOtherCluster, cause: errors.Join(errors.Unwrap(foreign), failure.cause)}
 		}
 		if failure.cause == nil || len(c.faults) > 0 {
 			failure.cause = errors.Join(failure.cause, c.networkError())

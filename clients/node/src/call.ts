@@ -250,8 +250,11 @@ export class Call {
 
   #timeoutError(): Error {
     const detail = this.#describeFaults();
-    return this.#unanswered.length > 0
-      ? new UnknownOutcomeError(`outcome unknown: ${detail}`, this.#lastProblem)
-      : new UnavailableError(`unavailable, nothing was done: ${detail}`, this.#lastProblem);
+    if (this.#unanswered.length > 0)
+      return new UnknownOutcomeError(`outcome unknown: ${detail}`, this.#lastProblem);
+    return (
+      this.cluster.otherCluster() ??
+      new UnavailableError(`unavailable, nothing was done: ${detail}`, this.#lastProblem)
+    );
   }
 }

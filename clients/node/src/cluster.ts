@@ -101,7 +101,7 @@ export class Cluster {
     return this.version >= DIRECT_VERSION && !(isPool && this.#isUnit);
   }
 
-  /** The error for waiting calls, if every endpoint belongs to another cluster. */
+  /** The error for calls, if every endpoint belongs to another cluster. */
   otherCluster(): OtherClusterError | undefined {
     const foreign = this.members
       .map((member) => this.#rejections.get(member))

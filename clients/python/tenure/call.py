@@ -383,6 +383,8 @@ class Call:
     def _out_of_time(self) -> TenureError:
         if self.verb in EFFECTS and self._unanswered:
             return Unknown(len(self._unanswered), self._last)
+        if rejection := self._links.rejection():
+            return rejection
         if self._last is not None:
             return Unavailable(f"{self._last['code']}: {self._last['message']}")
         return Unavailable(

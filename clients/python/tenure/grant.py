@@ -272,6 +272,8 @@ class Grant:
             await self._call_end(verb, fields, cooldown_end, first)
             retry = None
         except Refused as no:
+            if self.channel.links.rejection():
+                return no  # The retry succeeds once the token file is replaced.
             # The extends stop before the release, so an expiry in between is no loss.
             if (lost := reported_loss(self.belief.token, no.problem)) and lost.why == "revoked":
                 self.warn(self.error(lost))

@@ -197,7 +197,7 @@ class Keys:
                 while not key.released.is_set():
                     await key.released.wait()
         except TimeoutError:
-            raise Unavailable(
+            raise self._channel.links.rejection() or Unavailable(
                 "an earlier grant was released, and the release is not answered yet; try again"
             ) from None
         key.cleanup.cancel()
@@ -238,7 +238,12 @@ class Keys:
             call = self._channel.call(verb, body)
             try:
                 return (await call.run())[0]
-            except Refused as no:
+            except TenureError as no:
+                # A rejection by every endpoint ends when the token file is replaced.
+                if not isinstance(no, Refused) or self._channel.links.rejection():
+                    loose = max(loose, call.loose)
+                    await timers.sleep(CLEANUP_PAUSE)
+                    continue
                 if body.get("cooldown_ms") and no.code not in (*GONE, "unauthenticated"):
                     # The grant still exists, and would block the lease for its ttl.
                     _log.warning("releasing %r without its cooldown: %s", body["name"], no)
@@ -249,7 +254,4 @@ class Keys:
                     # Wait until no release in flight can end that grant.
                     await self._channel.sleep_until(loose)
                 return None
-            except TenureError:
-                loose = max(loose, call.loose)
-                await timers.sleep(CLEANUP_PAUSE)
         return None

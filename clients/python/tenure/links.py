@@ -184,8 +184,8 @@ class Links:
         return link
 
     def rejection(self) -> TenureError | None:
-        """The error for waiting calls if every endpoint rejects the session. An endpoint that cannot
-        be reached may belong to the session's cluster, so it is worth waiting for."""
+        """The error for calls if every endpoint rejects the session. An endpoint that cannot be
+        reached may belong to the session's cluster, so it is worth waiting for."""
         # Without a running reconnect, nothing would ever correct an old finding.
         is_seeking = self._seeking is not None and not self._seeking.done()
         if not is_seeking or not self._rejections.keys() >= set(self.endpoints):
@@ -195,7 +195,7 @@ class Links:
         if len(others) == len(found):
             return OtherCluster(self._belonging.cluster or "", ", ".join(sorted(set(others))))
         message = (
-            f"no endpoint accepts this session: {self._causes()}. The call has stopped waiting; "
+            f"no endpoint accepts this session: {self._causes()}. Replace the token file, or "
             "restart the program with a valid token or certificate"
         )
         return Refused({"code": "unauthenticated", "message": message})

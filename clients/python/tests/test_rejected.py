@@ -1,10 +1,13 @@
-"""Waiting calls fail if every endpoint belongs to another cluster, or refuses the credential."""
+"""Calls fail if every endpoint belongs to another cluster, or refuses the credential."""
 
 import asyncio
 import contextlib
+import os
 import unittest
 from collections.abc import Awaitable
+from unittest import mock
 
+import rig
 from member import Member
 from server import Server, until
 from test_session import guarded, session_with
@@ -46,7 +49,7 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
             self.assertEqual({type(error) for error in errors}, {tenure.OtherCluster})
             self.assertRegex(str(errors[0]), "new.*old.*restart")
             self.assertFalse(election.health().healthy)
-            with self.assertRaises(tenure.Unavailable):
+            with self.assertRaises(tenure.OtherCluster):
                 await session.claim("g", within=0.1)
 
     async def test_unanswered_release_does_not_hide_the_other_cluster(self) -> None:
@@ -79,3 +82,28 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
         with self.assertRaisesRegex(tenure.Unavailable, "401.*TENURE_CREDENTIAL"):
             async with tenure.connect(f"https://{server.address}", tls=tls):
                 pass
+
+    async def test_release_continues_after_the_token_is_replaced(self) -> None:
+        cluster = rig.Tenure(self.enterContext(contextlib.ExitStack()), secure=True)
+        [member], file = cluster.members, cluster.folder / "app.token"
+        cluster.new_token("app", "app", "default")
+        tokens = member.ask("/v1/tokens")["tokens"]
+        [token_id] = [token["id"] for token in tokens if token["principal"] == "app"]
+        variables = {"TENURE_CA": str(cluster.ca), "TENURE_TOKEN_FILE": str(file)}
+        with mock.patch.dict(os.environ, variables):
+            session = tenure.open(cluster.endpoints)
+        async with session:
+            guard = await session.hold("app", ttl=600)
+            cluster.operate("token", "revoke", token_id)
+            await until(session._channel.links.rejection)
+            with (
+                mock.patch("tenure.grant.DEADLINE_SECONDS", 0.1),
+                mock.patch("tenure.channel.DEADLINE_SECONDS", 0.1),
+            ):
+                with self.assertRaisesRegex(tenure.Refused, "unauthenticated"):
+                    await guard.release()
+                # This claim outlasts the first call of the background release.
+                with self.assertRaisesRegex(tenure.Refused, "unauthenticated"):
+                    await session.claim("app", within=0.5)
+            file.write_text(cluster.token_file.read_text())
+            await until(lambda: not member.ask("/v1/leases/default/app").get("held"))

@@ -30,11 +30,11 @@ impl Error {
         matches!(problem.code, Code::BadTtl | Code::BadRequest | Code::Version)
     }
 
-    /// Whether a waiting call ended because every endpoint belongs to another cluster, as after a
+    /// Whether a call failed because every endpoint belongs to another cluster, as after a
     /// restore. The session never switches clusters, so the program must restart.
     ///
     /// The error is a refusal with the code `conflict`. It is [`Error::Unknown`] instead if the
-    /// session's own cluster had received the call, and left it unanswered.
+    /// session's own cluster had received a waiting call, and left it unanswered.
     pub fn is_other_cluster(&self) -> bool {
         match self {
             Error::Refused(problem) | Error::Unknown(Unknown { last: Some(problem), .. }) => {

@@ -36,7 +36,7 @@ impl Rejections {
         self.0.clear();
     }
 
-    /// The error of waiting calls, if all `endpoints` have rejected the session in the same way.
+    /// The error of calls, if all `endpoints` have rejected the session in the same way.
     /// `own` is the id of the session's cluster.
     pub(crate) fn problem(&self, endpoints: &[Endpoint], own: Option<&str>) -> Option<Problem> {
         let (mut tries, mut clusters) = (Vec::new(), Vec::new());

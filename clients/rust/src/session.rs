@@ -76,7 +76,7 @@ impl Session {
     /// Like [`Session::connect`], with an explicit cluster binding.
     ///
     /// # Errors
-    /// See [`Session::connect`].
+    /// Those of [`Session::connect`], and [another cluster](Error::is_other_cluster).
     pub async fn connect_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
         const PAUSE: Duration = Duration::from_millis(200);
         let session = Session::open_in(options, binding)?;

@@ -212,7 +212,18 @@ impl Task {
         self.answers.insert(op, caller);
     }
 
-    /// The error of waiting calls, if every endpoint rejects the session.
+    /// A permanent error replaces "unavailable", which would make the program retry for ever.
+    fn final_error(&self, error: Error) -> Error {
+        let Error::Unavailable(cause) = error else { return error };
+        match (cause, self.rejection()) {
+            (Unavailable::Closed, _) => Error::Unavailable(Unavailable::Closed),
+            (_, Some(problem)) => Error::Refused(problem),
+            (Unavailable::Unreachable(tries), None) => self.api_version.connect_error(tries, &self.rejected),
+            (cause, None) => Error::Unavailable(cause),
+        }
+    }
+
+    /// The error of calls, if every endpoint rejects the session.
     fn rejection(&self) -> Option<wire::Problem> {
         let is_enabled = self.api_version == ApiVersion::Current && self.machine.link().is_none();
         is_enabled.then(|| self.rejections.problem(&self.endpoints, self.machine.cluster()))?
@@ -341,12 +352,7 @@ impl Task {
                 self.drop_transport(link, &cause);
             }
             Effect::Done { op, result } => {
-                let result = result.map_err(|error| match error {
-                    Error::Unavailable(Unavailable::Unreachable(tries)) => {
-                        self.api_version.connect_error(tries, &self.rejected)
-                    }
-                    error => error,
-                });
+                let result = result.map_err(|error| self.final_error(error));
                 let Some(Caller { answer, new_grants, .. }) = self.answers.remove(&op) else { return };
                 self.mailbox.instance.end_call(op, || self.mailbox.record_plain(&result, &new_grants));
                 if let Err(result) = answer.send(result) {

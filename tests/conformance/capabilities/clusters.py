@@ -1,11 +1,14 @@
-"""Waiting calls while the cluster is absent, or another one is in its place."""
+"""Calls while the cluster is absent, rejects the client, or is replaced by another one."""
 
 import time
 
+from rig import eventually
+
 from ..client import LONG_TTL_MS, Request, success
 from ..fake.table import Json
-from .environment import new_token, token_id, with_token
-from .trial import Caller, Trial, granted, row, started, until
+from ..servers import POLL_SECONDS, Api
+from .environment import YEARLY, new_token, token_id, with_token
+from .trial import Caller, Trial, granted, refusal, row, started, until
 
 #: A client that takes an unreachable endpoint for another cluster's gives up within this time.
 PATIENCE_SECONDS = 6
@@ -40,6 +43,25 @@ async def start_waiting(trial: Trial, client: Caller) -> dict[str, Request]:
     return calls
 
 
+async def start_services(
+    trial: Trial, client: Caller, server: Api, namespace: str = "default"
+) -> dict[str, Request]:
+    """Returns when a leader leads, and a schedule has asked for its next time."""
+    # A leader with a rejected token leads until its grant ends.
+    leader = client.ask("lead", name=f"{trial.name}/leader", ttl_ms=9_000)
+    job = f"{trial.name}/job"
+    schedule = client.ask("schedule", name=job, cron=YEARLY)
+    await started(leader)
+
+    async def is_registered() -> bool:
+        assert not schedule.response.done(), schedule.response.result()
+        records = await server.ask(f"jobs/records?namespace={namespace}&name={job}")
+        return bool(records["jobs"])
+
+    await eventually(is_registered, pause_min=POLL_SECONDS)
+    return {"leader": leader, "schedule": schedule}
+
+
 @row("open")
 async def waiting_calls_outlast_a_start_without_the_cluster(trial: Trial) -> None:
     relay = trial.new_relay()
@@ -71,12 +93,13 @@ async def lead_logs_the_endpoint_that_it_cannot_reach(trial: Trial) -> None:
 
 
 @row("another cluster")
-async def waiting_calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
+async def calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
     relays = [trial.new_relay(), trial.new_relay()]
     for relay in relays:
         await relay.route(trial.home.address)
     client = await trial.new_client(*(relay.address for relay in relays))
-    calls = await start_waiting(trial, client)
+    calls = await start_waiting(trial, client) | await start_services(trial, client, trial.home)
+    guard = await client.take(name=f"{trial.name}/try")
     for relay in relays:
         await relay.route(trial.foreign.address)
     for op, call in calls.items():
@@ -84,11 +107,16 @@ async def waiting_calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
         assert failure.get("error") == "other_cluster", (op, failure)
         for cluster in (trial.home.cluster, trial.foreign.cluster):
             assert cluster in failure["message"], (op, failure)
-    assert await client.health(calls["lead"]) == (False, False)
+    for lead in (calls["lead"], calls["leader"]):
+        assert await client.health(lead) == (False, False)
 
-    late, read = client.ask("acquire"), client.start("get")
-    assert (await late.response).get("error") == "other_cluster"
-    assert (await read.response).get("error") == "unavailable"
+    late = [client.ask("acquire"), client.start("get"), client.ask(name=f"{trial.name}/free")]
+    # The release stays pending, which must not hide the cause from a claim of that lease.
+    await client.start("release", guard=guard.id).response
+    late.append(client.ask(name=f"{trial.name}/try"))
+    for call in late:
+        failure = await call.response
+        assert failure.get("error") == "other_cluster", failure
     assert (await trial.foreign.ask(f"leases?prefix={trial.name}"))["leases"] == []
 
 
@@ -120,17 +148,33 @@ async def call_keeps_waiting_while_one_endpoint_is_unreachable(trial: Trial) -> 
 
 
 @row("another cluster")
-async def waiting_calls_fail_if_every_endpoint_rejects_the_token(trial: Trial) -> None:
+async def calls_fail_while_every_endpoint_rejects_the_token(trial: Trial) -> None:
     # A client sees the same after a restore without --keep-tokens.
     relay = trial.new_relay()
     await relay.route(trial.secured.address)
-    variables = with_token(trial, await new_token(trial, trial.name, "app"))
-    client = await trial.new_client(f"https://{relay.address}", **variables)
+    file = (await new_token(trial, trial.name, "app")).rename(trial.secured.folder / trial.name)
+    client = await trial.new_client(f"https://{relay.address}", **with_token(trial, file))
     await client.take(holder="a")
+    services = await start_services(trial, client, trial.secured, "prod")
     lock, lead = (client.ask(op, holder=op, queued=True) for op in ("acquire", "lead"))
     await trial.secured.await_waiters(trial.name, 2, "prod")
-    await trial.secured.token("revoke", await token_id(trial))
+    revoked = await token_id(trial)
+    await trial.secured.token("revoke", revoked)
     await relay.route(trial.secured.address)
-    for call in (lock, lead):
+    for call in (lock, lead, *services.values()):
         assert "error" in await call.response
-    assert await client.health(lead) == (False, False)
+    for call in (lead, services["leader"]):
+        assert await client.health(call) == (False, False)
+    free = f"{trial.name}/free"
+    late = client.ask("acquire", name=f"{free}/lock"), client.ask(name=free), client.start("get")
+    for call in late:
+        assert refusal(await call.response) == "unauthenticated"
+
+    await trial.secured.token("forget", revoked)
+    (await new_token(trial, trial.name, "app")).replace(file)
+
+    async def can_read() -> bool:
+        return "error" not in await client.start("get").response
+
+    await eventually(can_read, pause_min=POLL_SECONDS)
+    await client.take(name=free)

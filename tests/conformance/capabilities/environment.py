@@ -5,6 +5,9 @@ from pathlib import Path
 
 from .trial import Trial, granted, refusal, row, started, until
 
+#: A schedule that mostly sleeps.
+YEARLY = "0 3 1 1 *"
+
 
 async def new_token(trial: Trial, name: str, role: str) -> Path:
     """Creates a token for the namespace `prod` at the server `secured`."""
@@ -38,6 +41,9 @@ async def environment_names_the_cluster_the_token_and_the_namespace(trial: Trial
     outside = client.ask("lead", name=f"outside-{trial.name}")
     assert refusal(await outside.response) == "forbidden"
     assert await client.health(outside) == (False, False)
+    for op, fields in {"claim": {}, "acquire": {}, "schedule": {"cron": YEARLY}}.items():
+        call = client.ask(op, name=f"outside-{trial.name}", **fields)
+        assert refusal(await call.response) == "forbidden", op
 
 
 @row("default holder")

@@ -1,4 +1,4 @@
-//! Waiting calls end if every endpoint belongs to another cluster.
+//! Calls fail if every endpoint belongs to another cluster.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use api::calls::{Call, Reply};
 use api::wire::Watching;
 use tenure_client::{
-    Acquire, ClusterBinding, Endpoint, Error, LeaseSet, Period, Session, Term, Unavailable, Watch, compat,
+    Acquire, ClusterBinding, Endpoint, Error, LeaseSet, Period, Session, Term, Watch, compat,
 };
 
 use crate::member::*;
@@ -68,7 +68,7 @@ async fn every_waiting_call_is_refused() {
     }
     assert!(!election.health().healthy);
     let error = session.with_deadline(Duration::from_millis(300)).claim(claim("a")).await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable(Unavailable::Unreachable(_))), "{error:?}");
+    assert_other_cluster(&error);
 }
 
 #[tokio::test]
