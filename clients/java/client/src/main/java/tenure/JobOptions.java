@@ -17,6 +17,7 @@ public final class JobOptions {
   @Nullable Long retryAfter;
   @Nullable Long catchUp;
   long finishWithin;
+  boolean outlastsRefusals;
 
   private JobOptions() {}
 
@@ -118,8 +119,16 @@ public final class JobOptions {
     return copy;
   }
 
+  /** Only for the starter, whose tasks ask again after a refusal. It can change in any release. */
+  public JobOptions outlastRefusals() {
+    JobOptions copy = copy();
+    copy.outlastsRefusals = true;
+    return copy;
+  }
+
   private JobOptions copy() {
     JobOptions copy = new JobOptions();
+    copy.outlastsRefusals = outlastsRefusals;
     copy.ttl = ttl;
     copy.holder = holder;
     copy.stopMargin = stopMargin;

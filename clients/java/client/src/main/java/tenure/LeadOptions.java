@@ -10,6 +10,7 @@ public final class LeadOptions {
   @Nullable String value;
   long stopMargin;
   @Nullable Long restartAfter;
+  boolean outlastsRefusals;
 
   private LeadOptions() {}
 
@@ -56,8 +57,16 @@ public final class LeadOptions {
     return copy;
   }
 
+  /** Only for the starter, whose tasks ask again after a refusal. It can change in any release. */
+  public LeadOptions outlastRefusals() {
+    LeadOptions copy = copy();
+    copy.outlastsRefusals = true;
+    return copy;
+  }
+
   private LeadOptions copy() {
     LeadOptions copy = new LeadOptions();
+    copy.outlastsRefusals = outlastsRefusals;
     copy.ttl = ttl;
     copy.holder = holder;
     copy.value = value;

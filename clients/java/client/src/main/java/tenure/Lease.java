@@ -51,7 +51,10 @@ public final class Lease implements AutoCloseable {
     return grant.remaining() > 0;
   }
 
-  /** Returns how long {@link #isHeld} stays true if no further extend succeeds. */
+  /**
+   * Returns how long {@link #isHeld} stays true if no further extend succeeds, at most until the
+   * limit.
+   */
   public Duration remaining() {
     return Duration.ofMillis(grant.remaining());
   }
@@ -131,6 +134,11 @@ public final class Lease implements AutoCloseable {
     } catch (Failure failure) {
       Log.warn("could not release " + grant + ": " + failure.getMessage());
     }
+  }
+
+  /** Only for the starter. It can change in any release. */
+  public Grant internals() {
+    return grant;
   }
 
   @Override

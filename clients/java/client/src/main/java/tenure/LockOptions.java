@@ -10,6 +10,7 @@ public final class LockOptions {
   @Nullable String holder;
   @Nullable String value;
   long timeout = Clock.NEVER;
+  long outageTimeout = Clock.NEVER;
   @Nullable Long limit;
 
   private LockOptions() {}
@@ -50,6 +51,16 @@ public final class LockOptions {
     return copy;
   }
 
+  /**
+   * Makes the call fail once the cluster has been unreachable for this long. Later calls in that
+   * outage fail at once. A wait for another holder continues.
+   */
+  public LockOptions outageTimeout(Duration outageTimeout) {
+    LockOptions copy = copy();
+    copy.outageTimeout = Arguments.positive("outageTimeout", outageTimeout);
+    return copy;
+  }
+
   /** Gives the lock a {@linkplain Lease#setLimit hard limit}, counted from its grant. */
   public LockOptions limit(Duration limit) {
     LockOptions copy = copy();
@@ -63,6 +74,7 @@ public final class LockOptions {
     copy.holder = holder;
     copy.value = value;
     copy.timeout = timeout;
+    copy.outageTimeout = outageTimeout;
     copy.limit = limit;
     return copy;
   }

@@ -55,6 +55,11 @@ public final class Task implements AutoCloseable {
     return new Health(fault == null, isLeading, session.isConnected(), reason);
   }
 
+  /** Only for the starter. It can change in any release. */
+  public Activity<?> internals() {
+    return activity;
+  }
+
   /** Stops the task, and waits until its work has ended, however long that takes. */
   @Override
   public void close() {

@@ -29,6 +29,7 @@ import tenure.internal.work.Leadership;
 import tenure.internal.work.Occurrence;
 import tenure.internal.work.Schedule;
 import tenure.internal.work.SingleRun;
+import tenure.internal.work.WaitObserver;
 
 /**
  * A client of one cluster. It is thread-safe, and a program needs only one.
@@ -82,7 +83,24 @@ public final class Tenure implements AutoCloseable {
     return session.isConnected();
   }
 
-  /** Waits for a lock without a limit, also through an outage. Waiters are served in order. */
+  /**
+   * Returns why the cluster gives this client no lease, until the next success. It sends no
+   * request.
+   *
+   * <p>After an {@link OtherClusterException}, the program must restart. Any other exception is for
+   * refused credentials or a refused name, which a restart does not cure. An outage is no
+   * rejection.
+   */
+  public Optional<RuntimeException> rejection() {
+    return Optional.ofNullable(session.rejections.last()).map(Outcomes::exception);
+  }
+
+  /**
+   * Waits for a lock without a limit, also through an outage. Waiters are served in order.
+   *
+   * @throws RefusedException with the code {@code cooldown} if the lease is in a cooldown. No call
+   *     of {@code lock} waits for the end of one
+   */
   public Lease lock(String name) throws InterruptedException {
     return lock(name, LockOptions.defaults());
   }
@@ -99,6 +117,10 @@ public final class Tenure implements AutoCloseable {
   /** Waits for a lock, with options. */
   public Lease lock(String name, LockOptions options) throws InterruptedException {
     Request request = lockRequest(name, options);
+    return observe(request, () -> await(request, options));
+  }
+
+  private Lease await(Request request, LockOptions options) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
@@ -106,8 +128,8 @@ public final class Tenure implements AutoCloseable {
     while (true) {
       Promise<Grant> asked =
           options.timeout == 0
-              ? client.leases.claim(request)
-              : client.leases.acquire(request, waitUntil);
+              ? client.leases.claim(request, options.outageTimeout)
+              : client.leases.acquire(request, waitUntil, options.outageTimeout);
       Grant grant = Outcomes.get(asked);
       if (keepIfHeld(grant, waitUntil)) {
         return lease(grant, options);
@@ -124,17 +146,42 @@ public final class Tenure implements AutoCloseable {
   public Optional<Lease> tryLock(String name, LockOptions options) {
     boolean hasTimeout = options.timeout != 0 && options.timeout != Clock.NEVER;
     Arguments.check(!hasTimeout, "tryLock does not wait: use lock for a timeout");
+    Request request = lockRequest(name, options);
     try {
-      Grant grant = client.leases.claim(lockRequest(name, options)).join();
-      keepIfHeld(grant, Clock.now());
-      return Optional.of(lease(grant, options));
-    } catch (Failure failure) {
-      RuntimeException exception = Outcomes.exception(failure);
-      if (exception instanceof RefusedException refusal && refusal.isHeld()) {
+      return Optional.of(observe(request, () -> claim(request, options)));
+    } catch (RefusedException refusal) {
+      if (refusal.isHeld()) {
         return Optional.empty();
       }
-      throw exception;
+      throw refusal;
     }
+  }
+
+  private Lease claim(Request request, LockOptions options) {
+    try {
+      Grant grant = client.leases.claim(request, options.outageTimeout).join();
+      keepIfHeld(grant, Clock.now());
+      return lease(grant, options);
+    } catch (Failure failure) {
+      throw Outcomes.exception(failure);
+    }
+  }
+
+  private interface Taking<E extends Exception> {
+    Lease take() throws E;
+  }
+
+  private <E extends Exception> Lease observe(Request request, Taking<E> taking) throws E {
+    WaitObserver.Wait wait = client.waitObserver.begin(request.name());
+    Lease lease;
+    try {
+      lease = taking.take();
+    } catch (Exception | Error error) {
+      wait.end(error);
+      throw error;
+    }
+    wait.end(null);
+    return lease;
   }
 
   /** Reads the holder of a lock, or the leader of an election. It is empty during a handover. */
@@ -166,7 +213,8 @@ public final class Tenure implements AutoCloseable {
     Request request =
         new Request(admit(name), options.holder, leaseTtl, options.value, margin, true);
     Execution.Body body = execution -> work.run(new Term(execution));
-    return start(new Leadership(client, request, options.restartAfter, body));
+    return start(
+        new Leadership(client, request, options.restartAfter, body), options.outlastsRefusals);
   }
 
   /**
@@ -195,7 +243,7 @@ public final class Tenure implements AutoCloseable {
     Job job = job(name, options, Objects.requireNonNullElse(options.ttl, ttl) / 5, work);
     Schedule.Times times =
         new Schedule.Times(cron, Arguments.zone(zone), options.catchUp, options.retryAfter);
-    return start(new Schedule(client, job, times, options.finishWithin));
+    return start(new Schedule(client, job, times, options.finishWithin), options.outlastsRefusals);
   }
 
   /**
@@ -257,6 +305,11 @@ public final class Tenure implements AutoCloseable {
     client.close();
   }
 
+  /** Only for the starter. It can change in any release. */
+  public Client internals() {
+    return client;
+  }
+
   /** Checks that a call on this name may start, and returns the composed name. */
   private String admit(String name) {
     try {
@@ -310,10 +363,14 @@ public final class Tenure implements AutoCloseable {
         options.attempts,
         options.atMostOnce,
         options.reportMessages,
-        occurrence -> execution -> work.run(new Run(execution, occurrence)));
+        occurrence ->
+            execution -> work.run(new Run(execution, occurrence.key(), occurrence.scheduledAt())));
   }
 
-  private Task start(Activity<?> activity) {
+  private Task start(Activity<?> activity, boolean outlastsRefusals) {
+    if (outlastsRefusals) {
+      activity.outlastRefusals();
+    }
     client.start(activity);
     return new Task(session, activity);
   }

@@ -1,43 +1,54 @@
 package tenure;
 
 import java.util.concurrent.CompletableFuture;
-import tenure.internal.work.Execution;
+import java.util.concurrent.CompletionStage;
+import tenure.internal.work.TermState;
+import tenure.internal.work.TestTerm;
 
 /** The lease under which a leader's or a job's work runs. Thread-safe. */
 public sealed class Term permits Run {
-  private final Execution execution;
+  private final TermState state;
 
-  Term(Execution execution) {
-    this.execution = execution;
+  Term(TermState state) {
+    this.state = state;
+  }
+
+  /**
+   * Returns a term for a unit test, which needs no cluster.
+   *
+   * @param loss the term is held until this completes. It is then cancelled, without an interrupt
+   */
+  public static Term forTest(String name, long token, CompletionStage<?> loss) {
+    return new Term(TestTerm.until(name, token, loss));
   }
 
   /** Returns the name of the election or job. */
   public String name() {
-    return execution.grant().request.name();
+    return state.name();
   }
 
   /** Returns the {@linkplain Lease#token fencing token}. */
   public long token() {
-    return execution.grant().token;
+    return state.token();
   }
 
   /** Returns whether the work still holds its leases. It can hold them after a cancellation. */
   public boolean isHeld() {
-    return execution.isHeld();
+    return state.isHeld();
   }
 
   /** Returns whether the work must stop. Unlike the interrupt flag, this stays true. */
   public boolean isCancelled() {
-    return execution.isCancelled();
+    return state.isCancelled();
   }
 
   /** Waits until the work must stop. On the work's thread, it clears the interrupt flag. */
   public void awaitCancellation() {
-    execution.awaitCancellation();
+    state.awaitCancellation();
   }
 
   /** Returns a new future that completes when a lease of the work is lost or released. */
   public CompletableFuture<Void> ended() {
-    return Outcomes.future(execution.leaseEnded);
+    return Outcomes.future(state.leaseEnded());
   }
 }

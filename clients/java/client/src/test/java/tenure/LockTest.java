@@ -71,6 +71,16 @@ final class LockTest {
   }
 
   @Test
+  void remainingEndsAtTheLimit(TestServer server) throws Exception {
+    Duration limit = Duration.ofSeconds(5);
+    LockOptions options = LockOptions.defaults().ttl(Duration.ofMinutes(1)).limit(limit);
+    try (Tenure client = Steps.patient(server).open();
+        Lease lease = client.lock("lock/remaining", options)) {
+      assertTrue(lease.remaining().compareTo(limit) <= 0, lease.remaining().toString());
+    }
+  }
+
+  @Test
   void limitNeedsTheClustersResponse(TestServer server) throws Exception {
     try (Tenure client = Steps.patient(server).requestTimeout(Duration.ofMillis(500)).open();
         Lease lease = client.lock("lock/outage")) {

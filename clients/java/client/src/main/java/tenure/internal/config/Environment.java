@@ -69,14 +69,14 @@ final class Environment {
     return name("TENURE_HOLDER", NameRules.HOLDER_BYTES_MAX);
   }
 
-  String namespace(@Nullable String given, @Nullable AccessFile file) {
+  @Nullable String namespace(@Nullable String given, @Nullable AccessFile file) {
     if (given != null) {
       return NameRules.checked(given, NameRules.NAMESPACE_BYTES_MAX, "the namespace");
     }
     String inFile = file == null ? null : file.namespace();
     String value = name("TENURE_NAMESPACE", NameRules.NAMESPACE_BYTES_MAX);
     if (value == null) {
-      return inFile == null ? "default" : inFile;
+      return inFile;
     }
     if (inFile != null && !inFile.equals(value)) {
       throw new IllegalArgumentException(

@@ -25,7 +25,7 @@ public final class Settings {
   /** The values that come from files. Only the constructor adds to it. */
   private final List<Refreshed<?>> followed = new ArrayList<>();
 
-  private final String namespace;
+  private final @Nullable String namespace;
   private final @Nullable String holder;
   private final Supplier<List<Endpoint>> endpoints;
   private final @Nullable Supplier<Tls> tls;
@@ -72,7 +72,12 @@ public final class Settings {
 
   /** Returns the namespace, in composed form. */
   public String namespace() {
-    return namespace;
+    return namespace == null ? "default" : namespace;
+  }
+
+  /** Returns whether an option, a variable or the access file names the namespace. */
+  public boolean hasChosenNamespace() {
+    return namespace != null;
   }
 
   /** Returns the holder that an option or a variable names, in composed form. */

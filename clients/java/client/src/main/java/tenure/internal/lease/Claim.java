@@ -16,13 +16,14 @@ final class Claim {
   private static final long CONFIRM_MS_MIN = 500;
   private static final long CONFIRM_MS_MAX = 2_000;
 
+  final Request request;
   private final Leases leases;
   private final Session session;
-  private final Request request;
   private final Verb verb;
   private final long startedAt = Clock.now();
   private final long waitUntil;
   private final long deadline;
+  private final long outageTimeout;
   private final JsonObject body;
   private final Cleanup cleanup;
   private final Promise<Grant> result = new Promise<>();
@@ -30,12 +31,19 @@ final class Claim {
   private @Nullable Grant grant;
 
   /** Runs on the caller's thread, as {@link #submit} does. */
-  Claim(Leases leases, Request request, Verb verb, long waitUntil, long deadline) {
+  Claim(
+      Leases leases,
+      Request request,
+      Verb verb,
+      long waitUntil,
+      long deadline,
+      long outageTimeout) {
     this.leases = leases;
     this.request = request;
     this.verb = verb;
     this.waitUntil = waitUntil;
     this.deadline = deadline;
+    this.outageTimeout = outageTimeout;
     session = leases.session;
     body =
         session
@@ -64,9 +72,29 @@ final class Claim {
       fail(Failure.closed());
       return;
     }
+    long outage = leases.outageWatch.outage();
+    if (outage >= outageTimeout) {
+      String message = "nothing was sent: " + session.describeDelay();
+      fail(new Failure(Failure.Kind.UNAVAILABLE, message).explain(describeOutage(outage)));
+      return;
+    }
     leases.claims.add(this);
+    if (outageTimeout < Clock.NEVER) {
+      leases.outageWatch.add(this);
+    }
     // A free lease must not wait until other names' waiters make room.
     ask(session.hasRoomToWait() ? verb : Verb.CLAIM);
+  }
+
+  void checkOutage(long outage) {
+    if (outage >= outageTimeout && call != null) {
+      fail(call.outcomeSoFar().explain(describeOutage(outage)));
+    }
+  }
+
+  private String describeOutage(long outage) {
+    return "the cluster has been unreachable for %d ms, and the outage timeout is %d ms"
+        .formatted(outage, outageTimeout);
   }
 
   private void ask(Verb next) {
@@ -109,7 +137,8 @@ final class Claim {
         new Grant(leases, request, body.string("holder"), cleanup.identify(token), response);
     grant = won;
     won.start(response);
-    leases.claims.remove(this);
+    unregister();
+    session.rejections.nameAccepted();
     cleanup.begin(token);
     result.complete(won);
   }
@@ -143,8 +172,18 @@ final class Claim {
     if (call != null) {
       call.cancel();
     }
-    leases.claims.remove(this);
+    unregister();
+    if (failure.hasCode("forbidden")) {
+      session.rejections.nameRefused(failure);
+    } else if (failure.isHeld()) {
+      session.rejections.nameAccepted();
+    }
     cleanup.begin(0);
     result.fail(failure);
+  }
+
+  private void unregister() {
+    leases.claims.remove(this);
+    leases.outageWatch.remove(this);
   }
 }

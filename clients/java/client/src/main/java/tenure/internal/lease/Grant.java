@@ -1,5 +1,7 @@
 package tenure.internal.lease;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import tenure.internal.json.JsonObject;
@@ -49,8 +51,11 @@ public final class Grant {
   private @Nullable Call watch;
   private @Nullable Limit limit;
 
-  /** Done when the grant lasts until its limit, or as long as the namespace allows. */
-  private @Nullable Promise<Boolean> limitReached;
+  /** The hard limit, at which the belief ends even if the loop is late. */
+  private volatile long limitAt = Clock.NEVER;
+
+  /** Done when the grant lasts as long as {@code limit} asks, or as the namespace allows. */
+  private final List<Promise<Boolean>> limitReached = new ArrayList<>();
 
   /** Whether something has changed since the extend in flight was sent. */
   private boolean needsAnotherExtend;
@@ -70,7 +75,12 @@ public final class Grant {
 
   /** The time left of belief. Once it is 0, it stays 0. */
   public long remaining() {
-    return belief.remaining(Clock.exact());
+    long now = Clock.exact();
+    long untilLimit = limitAt - now;
+    if (untilLimit <= 0) {
+      endBelief();
+    }
+    return Math.max(0, Math.min(belief.remaining(now), untilLimit));
   }
 
   /** Whether the cluster has reported a revoke. */
@@ -107,6 +117,19 @@ public final class Grant {
     Promise<Boolean> reached = new Promise<>();
     session.post(reached, () -> applyLimit(end, reached));
     return reached.await(session.deadline(), ending) && remaining() > 0;
+  }
+
+  /** Extends now, and keeps the grant for this time even if the client is then cut off. */
+  public boolean renew(long duration) {
+    long end = Clock.now() + duration;
+    Promise<Boolean> reached = new Promise<>();
+    session.post(reached, () -> applyRenewal(end, reached));
+    return reached.await(session.deadline(), ending) && !ending.isDone() && remaining() > 0;
+  }
+
+  /** Stops the extends, so that the grant expires. The belief lasts until then. */
+  public void letExpire(String cause) {
+    session.loop.post(() -> stopExtends("is left to expire: " + cause));
   }
 
   /** Ends the belief and the extends, before a release that must wait for other steps. */
@@ -200,8 +223,9 @@ public final class Grant {
     }
     if (needsAnotherExtend || (limit != null && limit.canGrow(Clock.now()))) {
       extendNow();
-    } else if (limitReached != null) {
-      limitReached.complete(true);
+    } else {
+      limitReached.forEach(reached -> reached.complete(true));
+      limitReached.clear();
     }
   }
 
@@ -285,14 +309,28 @@ public final class Grant {
     if (ended.isDone()) {
       return;
     }
+    if (Clock.now() >= limitAt) {
+      limitTimer.fire();
+      return;
+    }
     limit = new Limit(end, request.ttl());
-    limitReached = reached;
+    limitAt = end;
     limitTimer.at(end, this::releaseAtLimit);
     if (end <= belief.until()) {
       reached.complete(true);
     } else {
+      limitReached.add(reached);
       extendNow();
     }
+  }
+
+  private void applyRenewal(long end, Promise<Boolean> reached) {
+    if (limit == null) {
+      limit = new Limit(end, request.ttl());
+    }
+    limit.postponeTo(end);
+    limitReached.add(reached);
+    extendNow();
   }
 
   private void releaseAtLimit() {

@@ -5,8 +5,10 @@ import java.util.List;
 import java.util.Set;
 import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
+import tenure.internal.loop.Log;
 import tenure.internal.loop.Loop;
 import tenure.internal.loop.Promise;
+import tenure.internal.session.Call;
 import tenure.internal.session.Session;
 import tenure.internal.session.Verb;
 
@@ -24,28 +26,63 @@ public final class Leases {
   /** The searches for lost grants that have not begun. */
   final Set<Loop.Timer> searches = new HashSet<>();
 
+  private final Set<Call> checks = new HashSet<>();
+  final OutageWatch outageWatch;
   boolean isClosing;
   boolean hasWarnedOfTtl;
 
   /** Creates an empty set. */
   public Leases(Session session) {
     this.session = session;
+    outageWatch = new OutageWatch(session);
   }
 
   /** Takes a lease if it is free. */
-  public Promise<Grant> claim(Request request) {
-    return new Claim(this, request, Verb.CLAIM, Clock.NEVER, session.deadline()).submit();
+  public Promise<Grant> claim(Request request, long outageTimeout) {
+    long deadline = session.deadline();
+    return new Claim(this, request, Verb.CLAIM, Clock.NEVER, deadline, outageTimeout).submit();
   }
 
   /** Waits in the queue of a lease. It tries once even if {@code waitUntil} has passed. */
   public Promise<Grant> acquire(Request request, long waitUntil) {
+    return acquire(request, waitUntil, Clock.NEVER);
+  }
+
+  /** Also gives up once the cluster has been unreachable for {@code outageTimeout}. */
+  public Promise<Grant> acquire(Request request, long waitUntil, long outageTimeout) {
     long deadline = Math.max(waitUntil + WAIT_SLACK_MS, session.deadline());
-    return new Claim(this, request, Verb.ACQUIRE, waitUntil, deadline).submit();
+    return new Claim(this, request, Verb.ACQUIRE, waitUntil, deadline, outageTimeout).submit();
+  }
+
+  /** Finds out in the background whether this client may use a name, as its first claim would. */
+  public void checkName(String name) {
+    Call read = new Call(session, Verb.GET, session.body(name), Clock.NEVER);
+    session.loop.post(
+        () -> {
+          checks.add(read);
+          read.start(response -> {}, failure -> onCheckFailure(name, failure));
+        });
+  }
+
+  private void onCheckFailure(String name, Failure failure) {
+    if (failure.hasCode("forbidden")) {
+      Failure refusal = failure.explain("the lock \"" + name + "\" can never be taken");
+      session.rejections.nameRefused(refusal);
+      Log.warn(refusal.getMessage());
+    }
+  }
+
+  /** Ends the reads for which no caller waits. Runs on the loop. */
+  public void cancelReads() {
+    outageWatch.reset();
+    checks.forEach(Call::cancel);
+    checks.clear();
   }
 
   /** Ends the waits, and looks for their grants at once. Runs on the loop. */
   public void beginClose() {
     isClosing = true;
+    cancelReads();
     for (Claim claim : List.copyOf(claims)) {
       claim.fail(Failure.closed());
     }
@@ -57,6 +94,11 @@ public final class Leases {
   /** Whether the program holds a lease. Runs on the loop. */
   public boolean isAnyHeld() {
     return !grants.isEmpty();
+  }
+
+  /** Whether the program holds or awaits a lease. Runs on the loop. */
+  public boolean isAnyWanted() {
+    return isAnyHeld() || !claims.isEmpty();
   }
 
   /** Whether a search for a lost grant is about to begin. Runs on the loop. */

@@ -9,8 +9,8 @@ package tenure.internal.lease;
 final class Limit {
   private static final long STEP_MS = 1_000;
 
-  private final long end;
   private final long baseTtl;
+  private long end;
 
   /** The longest ttl that was accepted, and the shortest that was refused. */
   private long accepted;
@@ -21,6 +21,10 @@ final class Limit {
     this.end = end;
     this.baseTtl = baseTtl;
     accepted = baseTtl;
+  }
+
+  void postponeTo(long later) {
+    end = Math.max(end, later);
   }
 
   long nextTtl(long now) {

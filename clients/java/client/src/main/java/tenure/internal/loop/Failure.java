@@ -71,6 +71,11 @@ public final class Failure extends Exception {
     return List.of(codes).contains(code());
   }
 
+  /** Whether the cluster has refused a lease because it is not free. */
+  public boolean isHeld() {
+    return kind == Kind.REFUSED && hasCode("held", "still_held", "queued", "cooldown");
+  }
+
   /** Whether that response says that the grant no longer exists. */
   public boolean isGrantGone() {
     return hasCode("lost", "stale_token", "not_yours");

@@ -412,14 +412,23 @@ public final class Call {
 
   /** Ends the call without a conclusive reply. */
   void expire() {
+    fail(outcomeSoFar());
+  }
+
+  /** The call's failure if it ended now. */
+  public Failure outcomeSoFar() {
     JsonObject problem = lastProblem == null ? new JsonObject() : lastProblem;
     if (isInDoubt()) {
       String message = "the " + verb.request + " may have taken effect, or may still: ";
-      fail(new Failure(Failure.Kind.UNKNOWN, message + obstacle(), problem));
-    } else {
-      String message = "the " + verb.request + " was not done, and can be repeated: ";
-      fail(new Failure(Failure.Kind.UNAVAILABLE, message + obstacle(), problem));
+      return new Failure(Failure.Kind.UNKNOWN, message + obstacle(), problem);
     }
+    Failure rejection = session.links.rejection();
+    // The token file can be renewed while a grant lasts, so a holder's failure is not permanent.
+    if (rejection != null && !concernsGrant()) {
+      return rejection;
+    }
+    String message = "the " + verb.request + " was not done, and can be repeated: ";
+    return new Failure(Failure.Kind.UNAVAILABLE, message + obstacle(), problem);
   }
 
   void fail(Failure failure) {

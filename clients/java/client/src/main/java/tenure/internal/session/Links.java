@@ -75,6 +75,12 @@ final class Links {
   private long nextOutageLogAt;
   private boolean isClosed;
 
+  /** Whether the client wants no link until its next call. */
+  private boolean isSuspended;
+
+  /** Set if every endpoint has rejected the client in the last round. */
+  private @Nullable Failure rejection;
+
   // Any thread may read these.
   private volatile boolean isConnected;
   private volatile long version;
@@ -102,6 +108,10 @@ final class Links {
 
   String describeOutage() {
     return outage;
+  }
+
+  @Nullable Failure rejection() {
+    return rejection;
   }
 
   /** A member that lags does not lower the version. */
@@ -146,9 +156,28 @@ final class Links {
 
   void close() {
     isClosed = true;
+    closeAll("the client is closed");
+  }
+
+  void suspend() {
+    isSuspended = true;
+    closeAll("the client was idle");
+  }
+
+  void resume() {
+    if (isSuspended) {
+      isSuspended = false;
+      failedRounds = 0;
+      review();
+      pause.fire();
+    }
+  }
+
+  private void closeAll(String cause) {
+    pause.cancel();
     endRound();
     for (Link link : List.copyOf(open)) {
-      link.close("the client is closed");
+      link.close(cause);
     }
   }
 
@@ -181,7 +210,7 @@ final class Links {
   }
 
   private long replacementAt() {
-    if (isClosed) {
+    if (isClosed || isSuspended) {
       return Clock.NEVER;
     }
     Link link = usable();
@@ -202,6 +231,9 @@ final class Links {
   }
 
   private void startRound() {
+    if (round != null) {
+      return; // A suspension and a call came during the read of the files.
+    }
     if (replacementAt() >= Clock.NEVER) {
       endRound();
       return;
@@ -239,6 +271,8 @@ final class Links {
     cluster = theirs;
     current = link;
     failedRounds = 0;
+    rejection = null;
+    session.rejections.clientAccepted(link.access);
     outage = "the member at " + link.endpoint + " does not respond";
     link.makeCurrent();
     endRound();
@@ -313,11 +347,17 @@ final class Links {
   }
 
   private void report(Outage result) {
-    Failure rejection = result.rejection();
-    if (rejection != null) {
-      firstConnection.fail(rejection);
+    Failure lasting = result.anyRejection();
+    if (lasting != null) {
+      session.rejections.clientRejected(lasting);
+      warnOnce(lasting.getMessage());
+    }
+    Failure failure = result.rejection();
+    rejection = failure;
+    if (failure != null) {
+      firstConnection.fail(failure);
       for (Call call : session.waitingCalls()) {
-        call.fail(rejection);
+        call.fail(failure);
       }
       return;
     }

@@ -41,6 +41,15 @@ record Outage(Map<Endpoint, IOException> causes) {
     return Failure.refused("unauthenticated", message + "; give a valid token or certificate");
   }
 
+  /** Like {@link #rejection}, but also if the other endpoints do not respond. For health only. */
+  @Nullable Failure anyRejection() {
+    Failure complete = rejection();
+    if (complete != null || causes.values().stream().noneMatch(Outage::isRejection)) {
+      return complete;
+    }
+    return new Failure(Failure.Kind.UNAVAILABLE, "no endpoint accepts this client: " + list());
+  }
+
   String describe() {
     return "no endpoint could be reached: " + list();
   }

@@ -37,6 +37,9 @@ public final class Session {
   /** The time for a call that does not wait for a lease. */
   public final long requestTimeout;
 
+  /** Why the cluster gives this client no lease. */
+  public final Rejections rejections = new Rejections();
+
   final Links links;
   private final Settings settings;
   private final String fallbackHolder;
@@ -85,6 +88,11 @@ public final class Session {
     return settings.namespace();
   }
 
+  /** Whether a setting has chosen the namespace. Thread-safe. */
+  public boolean hasChosenNamespace() {
+    return settings.hasChosenNamespace();
+  }
+
   /** The deadline of an ordinary call that starts now. Thread-safe. */
   public long deadline() {
     return Clock.now() + requestTimeout;
@@ -131,6 +139,19 @@ public final class Session {
     return calls.stream().anyMatch(call -> call.verb == Verb.RELEASE || call.verb == Verb.GET);
   }
 
+  /** Closes the links until the next call. Returns false if a call still needs them. */
+  public boolean suspend() {
+    if (calls.isEmpty()) {
+      links.suspend();
+    }
+    return calls.isEmpty();
+  }
+
+  /** Connects again after {@link #suspend}. */
+  public void resume() {
+    links.resume();
+  }
+
   /** Ends all calls, the links and the loop. */
   public void close() {
     isClosed = true;
@@ -151,6 +172,7 @@ public final class Session {
     } else if (call.concernsGrant()) {
       grantCalls++;
     }
+    resume();
     return true;
   }
 

@@ -31,11 +31,28 @@ public abstract class Activity<T> {
 
   private volatile @Nullable Execution running;
 
+  /** Whether the activity asks again after a refusal. Set before its start. */
+  private boolean outlastsRefusals;
+
+  /** The refusal of such an activity, until its next success. */
+  private volatile @Nullable Failure refusal;
+
   Activity(Client client, Request request, long finishWithin) {
     this.client = client;
     this.request = request;
     this.finishWithin = finishWithin;
     session = client.session;
+  }
+
+  /** Makes a refusal temporary, for a program that cannot start the activity again. */
+  public void outlastRefusals() {
+    outlastsRefusals = true;
+  }
+
+  /** What the cluster has against this activity, if it still asks again. */
+  public @Nullable String refusal() {
+    Failure failure = refusal;
+    return failure == null ? null : this + " is refused: " + failure.getMessage();
   }
 
   /** Begins the shutdown. */
@@ -98,10 +115,22 @@ public abstract class Activity<T> {
     runGuarded(() -> Threads.POOL.execute(() -> runGuarded(step)));
   }
 
-  /** Ends an activity for which no caller may be waiting. */
-  void giveUp(Failure failure) {
-    Log.error(this + " has failed, and will not run again: " + failure.getMessage(), failure);
-    done.fail(failure);
+  /** Handles a failure that waiting cannot cure, for which no caller may be waiting. */
+  void onPermanent(Failure failure) {
+    if (!outlastsRefusals || failure.kind() != Failure.Kind.REFUSED) {
+      Log.error(this + " has failed, and will not run again: " + failure.getMessage(), failure);
+      done.fail(failure);
+      return;
+    }
+    Failure earlier = refusal;
+    refusal = failure;
+    if (earlier == null || !earlier.code().equals(failure.code())) {
+      Log.error(this + " cannot run, and keeps asking: " + failure.getMessage(), failure);
+    }
+  }
+
+  void onAccepted() {
+    refusal = null;
   }
 
   private void runGuarded(Runnable step) {

@@ -17,11 +17,17 @@ public final class Client {
 
   private static final long CLOSE_POLL_MS = 10;
 
+  /** How long a suspension waits for the last calls, such as releases. */
+  private static final long SUSPEND_MS = 1_000;
+
   /** The calls and links. */
   public final Session session;
 
   /** The claims and grants. */
   public final Leases leases;
+
+  /** Learns of the waits for locks. */
+  public volatile WaitObserver waitObserver = WaitObserver.NONE;
 
   final Turns turns;
   private final boolean isBarredInTests;
@@ -56,6 +62,19 @@ public final class Client {
     session.post(activity.done, () -> register(activity));
   }
 
+  /** Closes the connections until the next call, unless a lease or a call still needs them. */
+  public void suspend() {
+    Promise<Boolean> done = new Promise<>();
+    long deadline = Clock.now() + SUSPEND_MS;
+    session.post(done, () -> continueSuspend(deadline, done));
+    done.await(deadline + session.requestTimeout);
+  }
+
+  /** Connects again after {@link #suspend}, without waiting for a call. */
+  public void resume() {
+    session.loop.post(session::resume);
+  }
+
   /** Closes the client. The loop outlasts this call for as long as work holds leases. */
   public void close() {
     if (isClosing.compareAndSet(false, true)) {
@@ -75,6 +94,17 @@ public final class Client {
       activity.stop();
     }
     activity.begin();
+  }
+
+  private void continueSuspend(long deadline, Promise<Boolean> done) {
+    if (!leases.isAnyWanted()) {
+      leases.cancelReads();
+    }
+    if (leases.isAnyWanted() || session.suspend() || Clock.now() >= deadline) {
+      done.complete(true);
+    } else {
+      session.loop.timer().after(CLOSE_POLL_MS, () -> continueSuspend(deadline, done));
+    }
   }
 
   private void beginClose() {

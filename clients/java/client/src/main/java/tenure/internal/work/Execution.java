@@ -17,7 +17,7 @@ import tenure.internal.loop.Threads;
  * <p>The work gets a new platform thread. An interrupt then reaches no other code, and does not
  * abandon a database call that later commits, as it would on a virtual thread.
  */
-public final class Execution {
+public final class Execution implements TermState {
   /** Work that ends this long after its time limit has ignored the cancellation. */
   private static final long OVERRUN_MS = 500;
 
@@ -37,9 +37,7 @@ public final class Execution {
     TIME_LIMIT
   }
 
-  /** Done when one of the leases is lost or released. */
-  public final Promise<Boolean> leaseEnded = new Promise<>();
-
+  private final Promise<Boolean> leaseEnded = new Promise<>();
   private final Activity<?> activity;
   private final String title;
   private final List<Grant> grants;
@@ -65,21 +63,36 @@ public final class Execution {
   }
 
   /** The lease of the election or job. */
-  public Grant grant() {
+  private Grant grant() {
     return grants.get(0);
   }
 
-  /** Whether the client believes in all leases of the work. */
+  @Override
+  public String name() {
+    return grant().request.name();
+  }
+
+  @Override
+  public long token() {
+    return grant().token;
+  }
+
+  @Override
+  public Promise<Boolean> leaseEnded() {
+    return leaseEnded;
+  }
+
+  @Override
   public boolean isHeld() {
     return remaining() > 0;
   }
 
-  /** Whether the work must stop. */
+  @Override
   public boolean isCancelled() {
     return end.get() != null || !isHeld();
   }
 
-  /** Waits until the work must stop, and consumes the interrupt that says so. */
+  @Override
   public void awaitCancellation() {
     cancelled.await(Clock.NEVER);
     if (isCurrentThread()) {

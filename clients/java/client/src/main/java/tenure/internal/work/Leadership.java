@@ -7,6 +7,7 @@ import tenure.internal.lease.Request;
 import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
 import tenure.internal.loop.Log;
+import tenure.internal.loop.Promise;
 import tenure.internal.session.Backoff;
 
 /** Campaigns, and runs the work in each term. It releases only after the work has ended. */
@@ -37,7 +38,14 @@ public final class Leadership extends Activity<Boolean> {
     int failures = 0;
     while (!stopped.isDone() && !done.isDone()) {
       try {
-        serve(client.leases.acquire(request, Clock.NEVER).join(stopped));
+        // A waiter gets no response, so only a claim can show that a refusal has ended.
+        Promise<Grant> asked =
+            refusal() == null
+                ? client.leases.acquire(request, Clock.NEVER)
+                : client.leases.claim(request, Clock.NEVER);
+        Grant grant = asked.join(stopped);
+        onAccepted();
+        serve(grant);
         failures = 0;
       } catch (Failure failure) {
         failures++;
@@ -52,9 +60,13 @@ public final class Leadership extends Activity<Boolean> {
       return;
     }
     if (failure.isPermanent()) {
-      giveUp(failure);
+      onPermanent(failure);
+      stopped.await(Clock.now() + Backoff.pause(failures, Backoff.MAX_MS), done);
     } else if (failure.hasCode("cooldown")) {
+      onAccepted();
       pause(Math.min(COOLDOWN_POLL_MS, failure.problem().number("remaining_ms", 0)));
+    } else if (failure.isHeld() && refusal() != null) {
+      onAccepted();
     } else {
       if (failures == 1) {
         Log.warn(this + " must campaign again: " + failure.getMessage());

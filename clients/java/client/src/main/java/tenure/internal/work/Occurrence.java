@@ -1,7 +1,6 @@
 package tenure.internal.work;
 
 import java.time.Instant;
-import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import tenure.internal.json.JsonObject;
 import tenure.internal.loop.Clock;
@@ -21,8 +20,7 @@ public record Occurrence(String key, long remember, long waitUntil, @Nullable Js
   }
 
   /** Its time, if the job has a schedule. */
-  public Optional<Instant> scheduledAt() {
-    return Optional.ofNullable(plan)
-        .map(it -> Instant.ofEpochMilli(it.object("due").number("scheduled_at_ms")));
+  public @Nullable Instant scheduledAt() {
+    return plan == null ? null : Instant.ofEpochMilli(plan.object("due").number("scheduled_at_ms"));
   }
 }

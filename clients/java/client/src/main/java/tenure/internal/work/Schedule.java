@@ -78,17 +78,20 @@ public final class Schedule extends JobRunner<Boolean> {
     try {
       client.checkUsable();
       JsonObject plan = nextPlan();
-      failures = 0;
-      if (plan.has("due")) {
+      boolean isDue = plan.has("due");
+      if (isDue) {
         runDue(Occurrence.dueIn(plan));
-        return 0;
       }
-      return Math.min(plan.number("wait_ms"), hasPlans() ? Clock.NEVER : OLD_CLUSTER_WAIT_MS);
+      failures = 0;
+      onAccepted();
+      return isDue
+          ? 0
+          : Math.min(plan.number("wait_ms"), hasPlans() ? Clock.NEVER : OLD_CLUSTER_WAIT_MS);
     } catch (Failure failure) {
       // One member can lag behind an upgrade.
       boolean isLagging = failure.hasCode("version") && hasPlans();
       if (failure.isPermanent() && !isLagging && !stopped.isDone() && !client.isClosing()) {
-        giveUp(failure);
+        onPermanent(failure);
       }
       failures++;
       return Backoff.pause(failures, session.requestTimeout);
@@ -150,6 +153,7 @@ public final class Schedule extends JobRunner<Boolean> {
 
   @Override
   boolean mayStart(Occurrence occurrence) throws Failure {
+    onAccepted();
     if (!hasPlans()) {
       return true;
     }
