@@ -59,6 +59,16 @@ class Replica(rig.Process):
     def get(self, path: str) -> tuple[int, Any]:
         return rig.request(self.address, "GET", path, seconds=SLOW_SECONDS_MAX)
 
+    def problems(self, component: str) -> str:
+        """The problems of a health component, which is DOWN exactly if it has some."""
+        _, health = self.get(f"/actuator/health/{component}")
+        problems = health["details"]["problems"]
+        assert health["status"] == ("DOWN" if problems else "UP")
+        return " ".join(problems)
+
+    def wait_for_problem(self, component: str, text: str) -> None:
+        rig.until(text, lambda: text in self.problems(component), pause_min=0.5)
+
 
 class Shop:
     def __init__(self, stack: contextlib.ExitStack, boot: str) -> None:
@@ -66,8 +76,7 @@ class Shop:
         self._class_path = class_path(boot)
         self.cluster = rig.Tenure(stack, secure=True)
         self.access_file = self.cluster.folder / "shop.json"
-        rights = ("--role=app", "--namespace=default", f"--access-file={self.access_file}")
-        self.cluster.operate("token", "create", "shop", *rights)
+        self.create_token()
         self.database = rig.Postgres(stack)
         self.database.query(SCHEMA)
         self._redis = rig.reserve_address(stack)
@@ -75,8 +84,20 @@ class Shop:
         redis = ["redis-server", "--bind", host, "--port", port, "--save", ""]
         rig.start_server(stack, redis, lambda log: "Ready to accept" in log)
 
+    def create_token(self) -> None:
+        """Creates or replaces the access file."""
+        new = self.access_file.with_suffix(".new")
+        rights = ("--role=app", "--namespace=default", f"--access-file={new}")
+        self.cluster.operate("token", "create", "shop", *rights)
+        new.replace(self.access_file)
+
     def start(
-        self, name: str, *properties: str, has_starter: bool = True, java: str = "java"
+        self,
+        name: str,
+        *properties: str,
+        has_starter: bool = True,
+        java: str = "java",
+        prefix: str = "shop/",
     ) -> Replica:
         replica = Replica(self._stack, name)
         host, port = replica.address.split(":")
@@ -90,7 +111,7 @@ class Shop:
             "spring.task.scheduling.pool.size=2",
             "management.endpoint.health.show-details=always",
             f"tenure.access-file={self.access_file}",
-            "tenure.prefix=shop/",
+            f"tenure.prefix={prefix}",
             *properties,
         ]
         jars = [jar for jar in self._class_path if has_starter or "tenure-" not in jar.name]

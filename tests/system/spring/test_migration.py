@@ -4,6 +4,7 @@ All replicas tick and take an order at the same instants. The database's records
 """
 
 import contextlib
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rig
@@ -72,3 +73,20 @@ def test_job_respects_the_scheduler_lock_of_an_old_replica(stack: contextlib.Exi
     rig.until("the cooldown's end", lambda: not shop.lease("shedlock/tick").get("cooldown"))
     shop.start_job("tick")
     shop.wait_for("kind = 'job'")
+
+
+@pytest.mark.parametrize("boot", BOOTS)
+def test_renewal_reports_a_loss_through_the_bridge(stack: contextlib.ExitStack, boot: str) -> None:
+    threads = stack.enter_context(ThreadPoolExecutor())
+    shop = Shop(stack, boot)
+    shop.database.query("INSERT INTO closed_gates VALUES ('order')")
+    replica = shop.start("bridge", OLD_STORES, *BRIDGES)
+    order = threads.submit(replica.get, "/order")
+    stack.callback(shop.database.query, "DELETE FROM closed_gates")
+    shop.wait_for("kind = 'order'")
+    assert replica.get("/renew")[0] == 200
+
+    shop.cluster.operate("revoke", "shop/order", "--now")
+    assert replica.get("/renew")[0] == 500
+    shop.database.query("DELETE FROM closed_gates")
+    assert order.result()[0] == 500

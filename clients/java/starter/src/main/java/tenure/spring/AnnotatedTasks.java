@@ -3,9 +3,13 @@ package tenure.spring;
 import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.aop.scope.ScopedProxyUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
@@ -22,6 +26,8 @@ import tenure.Tenure;
 final class AnnotatedTasks implements SmartInitializingSingleton, SmartLifecycle {
   /** A bean of this type keeps all tasks from starting. Only {@link WithoutTenure} adds one. */
   record Suppression() {}
+
+  private static final Log LOG = LogFactory.getLog(AnnotatedTasks.class);
 
   /** The phase in which Boot drains requests, so that jobs finish during the same timeout. */
   private static final int PHASE = SmartLifecycle.DEFAULT_PHASE - 1024;
@@ -80,12 +86,24 @@ final class AnnotatedTasks implements SmartInitializingSingleton, SmartLifecycle
     return health;
   }
 
+  /** Describes each task that the cluster refuses. */
+  List<String> refusals() {
+    return tasks.values().stream()
+        .map(task -> task.internals().refusal())
+        .filter(Objects::nonNull)
+        .toList();
+  }
+
   @Override
   public void start() {
-    if (definitions.isEmpty() || beans.getBeanNamesForType(Suppression.class).length > 0) {
+    boolean isSuppressed = beans.getBeanNamesForType(Suppression.class).length > 0;
+    if (definitions.isEmpty() || isSuppressed || isRunning()) {
       return;
     }
-
+    if (!new Internals(client).isReal()) {
+      LOG.warn("the bean Tenure is a mock, so these do not start: " + definitions.keySet());
+      return;
+    }
     for (TaskParser.Definition definition : definitions.values()) {
       try {
         tasks.put(definition.name(), definition.start().apply(client));
@@ -111,7 +129,6 @@ final class AnnotatedTasks implements SmartInitializingSingleton, SmartLifecycle
   }
 
   private CompletableFuture<Void> stopAll() {
-
     stopRequest.complete(null);
     tasks.values().forEach(Task::stop);
     var ends = tasks.values().stream().map(Task::done).toArray(CompletableFuture<?>[]::new);

@@ -56,6 +56,10 @@ final class BeanMethod {
         "it must take one " + context.getName() + ", or no parameter");
   }
 
+  void observe(JobObserver observer, String name, Term term) throws Exception {
+    observer.observe(bean, declaration, () -> call(name, term));
+  }
+
   void call(String name, Term term) throws Exception {
     try (var scope = Fencing.enter(name, term.token(), term::isHeld)) {
       if (invocable.getParameterCount() == 0) {

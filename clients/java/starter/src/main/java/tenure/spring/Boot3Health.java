@@ -8,7 +8,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 
-/** The health indicator for Boot 3. */
+/** The health indicators for Boot 3. */
 @Configuration(proxyBeanMethods = false)
 @ConditionalOnClass(HealthIndicator.class)
 final class Boot3Health {
@@ -16,9 +16,17 @@ final class Boot3Health {
   @ConditionalOnMissingBean(name = "tenureHealthIndicator")
   @ConditionalOnEnabledHealthIndicator("tenure")
   HealthIndicator tenureHealthIndicator(HealthCheck check) {
-    return () -> {
-      HealthCheck.Result result = check.run();
-      return Health.status(result.status()).withDetails(result.details()).build();
-    };
+    return () -> health(check.liveness());
+  }
+
+  @Bean
+  @ConditionalOnMissingBean(name = "tenureReadinessHealthIndicator")
+  @ConditionalOnEnabledHealthIndicator("tenure")
+  HealthIndicator tenureReadinessHealthIndicator(HealthCheck check) {
+    return () -> health(check.readiness());
+  }
+
+  private static Health health(HealthCheck.Result result) {
+    return Health.status(result.status()).withDetails(result.details()).build();
   }
 }

@@ -4,7 +4,6 @@ import java.time.Duration;
 import java.util.concurrent.locks.Lock;
 import org.jspecify.annotations.Nullable;
 import org.springframework.integration.support.locks.DistributedLock;
-import tenure.LockOptions;
 
 /** A lock for Spring Integration 7, whose calls can set the ttl. The lease is still extended. */
 final class DistributedRegistryLock extends RegistryLock implements DistributedLock {
@@ -20,12 +19,12 @@ final class DistributedRegistryLock extends RegistryLock implements DistributedL
 
   @Override
   public void lock(Duration ttl) {
-    takeUninterruptibly(null, LockOptions.defaults().ttl(ttl), withTtl(ttl));
+    takeUninterruptibly(null, ttl, withTtl(ttl));
   }
 
   @Override
   public boolean tryLock(Duration waitTime, Duration ttl) throws InterruptedException {
-    return take(waitTime, LockOptions.defaults().ttl(ttl), withTtl(ttl));
+    return take(waitTime, ttl, withTtl(ttl));
   }
 
   private static OldAttempt withTtl(Duration ttl) {

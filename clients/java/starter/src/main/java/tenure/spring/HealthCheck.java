@@ -3,16 +3,20 @@ package tenure.spring;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import tenure.Health;
+import tenure.OtherClusterException;
 import tenure.Tenure;
 
-/** The health for both versions of Boot. An outage is UP, because a restart would not help. */
+/** The health components, for both versions of Boot. An outage leaves both of them UP. */
 record HealthCheck(Tenure client, AnnotatedTasks tasks, OpenLocks locks) {
   record Result(String status, Map<String, Object> details) {}
 
-  Result run() {
+  /** Is DOWN for the faults that a restart cures. */
+  Result liveness() {
     List<String> active = new ArrayList<>();
     List<String> problems = new ArrayList<>(locks.problems());
+    rejection(true).ifPresent(problems::add);
     for (Map.Entry<String, Health> task : tasks.health().entrySet()) {
       Health health = task.getValue();
       if (health.leading()) {
@@ -23,7 +27,25 @@ record HealthCheck(Tenure client, AnnotatedTasks tasks, OpenLocks locks) {
       }
     }
     return new Result(
-        problems.isEmpty() ? "UP" : "DOWN",
+        status(problems),
         Map.of("connected", client.isConnected(), "active", active, "problems", problems));
+  }
+
+  /** Is DOWN while the cluster refuses this replica's credentials, names or schedules. */
+  Result readiness() {
+    List<String> problems = new ArrayList<>(tasks.refusals());
+    rejection(false).ifPresent(problems::add);
+    return new Result(status(problems), Map.of("problems", problems));
+  }
+
+  private Optional<String> rejection(boolean needsRestart) {
+    return client
+        .rejection()
+        .filter(rejection -> (rejection instanceof OtherClusterException) == needsRestart)
+        .map(RuntimeException::getMessage);
+  }
+
+  private static String status(List<String> problems) {
+    return problems.isEmpty() ? "UP" : "DOWN";
   }
 }

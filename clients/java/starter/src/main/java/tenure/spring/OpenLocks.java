@@ -6,10 +6,14 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.context.SmartLifecycle;
+import org.springframework.scheduling.concurrent.CustomizableThreadFactory;
 import org.springframework.scheduling.concurrent.ExecutorConfigurationSupport;
 import tenure.Lease;
 
@@ -21,9 +25,17 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
   private static final Log LOG = LogFactory.getLog(OpenLocks.class);
   private static final long SWEEP_MS = 500;
 
+  /** In an outage, an extend blocks its thread for the request timeout. */
+  private static final int THREADS = 2;
+
   /** The use of one lease by the application. */
   interface Section {
     Lease lease();
+
+    /** False once the program was told of a loss, after which it need not unlock. */
+    default boolean expectsUnlock() {
+      return true;
+    }
 
     /** Cleans up and returns true if an unlock is no longer expected. Must not block. */
     boolean endIfAbandoned();
@@ -34,12 +46,20 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
 
   private final Set<CompletableFuture<Void>> work = ConcurrentHashMap.newKeySet();
   private final TransactionWarning transactionWarning = new TransactionWarning();
-  private final Thread sweeper = new Thread(this::sweep, "tenure-open-locks");
+  private final ScheduledExecutorService scheduler;
   private volatile boolean isRunning;
 
   OpenLocks() {
-    sweeper.setDaemon(true);
-    sweeper.start();
+    var threads = new CustomizableThreadFactory("tenure-open-locks-");
+    threads.setDaemon(true);
+    scheduler = Executors.newScheduledThreadPool(THREADS, threads);
+    var unused =
+        scheduler.scheduleWithFixedDelay(this::sweep, SWEEP_MS, SWEEP_MS, TimeUnit.MILLISECONDS);
+  }
+
+  /** Runs the extends of a bridge's locks, until the context is destroyed. */
+  ScheduledExecutorService scheduler() {
+    return scheduler;
   }
 
   void locked(Section section) {
@@ -63,7 +83,8 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
     List<String> problems = new ArrayList<>();
     for (Map.Entry<Section, Long> entry : sections.entrySet()) {
       Lease lease = entry.getKey().lease();
-      if (!lease.isHeld() && System.nanoTime() - entry.getValue() > lease.ttl().toNanos()) {
+      boolean isLost = !lease.isHeld() && entry.getKey().expectsUnlock();
+      if (isLost && System.nanoTime() - entry.getValue() > lease.ttl().toNanos()) {
         problems.add(lease.name() + ": the work still runs one ttl after its lock was lost");
       }
     }
@@ -71,19 +92,12 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
   }
 
   private void sweep() {
-    while (true) {
-      try {
-        Thread.sleep(SWEEP_MS);
-      } catch (InterruptedException destroyed) {
-        return;
-      }
-      work.removeIf(CompletableFuture::isDone);
-      for (Section section : List.copyOf(sections.keySet())) {
-        if (section.endIfAbandoned()) {
-          sections.remove(section);
-        } else if (section.lease().isHeld()) {
-          sections.replace(section, System.nanoTime());
-        }
+    work.removeIf(CompletableFuture::isDone);
+    for (Section section : List.copyOf(sections.keySet())) {
+      if (section.endIfAbandoned()) {
+        sections.remove(section);
+      } else if (section.lease().isHeld()) {
+        sections.replace(section, System.nanoTime());
       }
     }
   }
@@ -109,7 +123,6 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
     }
     LOG.info("waiting for the work under " + work.size() + " locks");
     // Meanwhile, other threads can take locks.
-
     var unused =
         CompletableFuture.allOf(work.toArray(CompletableFuture<?>[]::new))
             .thenRun(() -> stop(stopped));
@@ -128,6 +141,6 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
 
   @Override
   public void destroy() {
-    sweeper.interrupt();
+    scheduler.shutdownNow();
   }
 }

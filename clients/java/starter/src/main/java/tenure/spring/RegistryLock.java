@@ -6,7 +6,6 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.CannotAcquireLockException;
-import tenure.LockOptions;
 
 /**
  * A lock of the registry. It has no state, so all locks of one key are interchangeable.
@@ -35,23 +34,22 @@ class RegistryLock implements Lock {
 
   @Override
   public void lock() {
-    takeUninterruptibly(null, LockOptions.defaults(), RegistryLock::takeOld);
+    takeUninterruptibly(null, null, RegistryLock::takeOld);
   }
 
   @Override
   public void lockInterruptibly() throws InterruptedException {
-    take(null, LockOptions.defaults(), RegistryLock::takeOld);
+    take(null, null, RegistryLock::takeOld);
   }
 
   @Override
   public boolean tryLock() {
-    return takeUninterruptibly(Duration.ZERO, LockOptions.defaults(), RegistryLock::takeOld);
+    return takeUninterruptibly(Duration.ZERO, null, RegistryLock::takeOld);
   }
 
   @Override
   public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
-    return take(
-        Duration.ofNanos(unit.toNanos(time)), LockOptions.defaults(), RegistryLock::takeOld);
+    return take(Duration.ofNanos(unit.toNanos(time)), null, RegistryLock::takeOld);
   }
 
   @Override
@@ -71,12 +69,12 @@ class RegistryLock implements Lock {
   }
 
   final boolean takeUninterruptibly(
-      @Nullable Duration wait, LockOptions options, OldAttempt attempt) {
+      @Nullable Duration wait, @Nullable Duration ttl, OldAttempt attempt) {
     boolean wasInterrupted = false;
     try {
       while (true) {
         try {
-          return take(wait, options, attempt);
+          return take(wait, ttl, attempt);
         } catch (InterruptedException e) {
           wasInterrupted = true;
         }
@@ -88,13 +86,13 @@ class RegistryLock implements Lock {
     }
   }
 
-  final boolean take(@Nullable Duration wait, LockOptions options, OldAttempt attempt)
+  final boolean take(@Nullable Duration wait, @Nullable Duration ttl, OldAttempt attempt)
       throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
     long startNanos = System.nanoTime();
-    if (!leases.enter(key, name, wait, options)) {
+    if (!leases.enter(key, name, wait, ttl)) {
       return false;
     }
     if (oldLock == null) {

@@ -7,6 +7,8 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.convert.DurationStyle;
@@ -26,11 +28,19 @@ final class TaskParser {
   /** A task that can be started. {@code name} is that of its lease. */
   record Definition(String name, Method method, Function<Tenure, Task> start) {}
 
+  private static final Log LOG = LogFactory.getLog(TenureLeader.class);
+
   private final LeaseNames names;
   private final ConfigurableListableBeanFactory beans;
   private final Duration shutdownTimeout;
+  private final JobObserver observer;
 
-  TaskParser(LeaseNames names, ConfigurableListableBeanFactory beans, Environment environment) {
+  TaskParser(
+      LeaseNames names,
+      ConfigurableListableBeanFactory beans,
+      Environment environment,
+      JobObserver observer) {
+    this.observer = observer;
     this.names = names;
     this.beans = beans;
     this.shutdownTimeout =
@@ -60,7 +70,8 @@ final class TaskParser {
     method.checkAccepts(Term.class);
     String name = required("name", leader.value(), Function.identity());
     Duration restartAfter = required("restartAfter", leader.restartAfter(), TaskParser::duration);
-    var options = new Options<>(LeadOptions.defaults().restartAfter(restartAfter));
+    var options =
+        new Options<>(LeadOptions.defaults().restartAfter(restartAfter).outlastRefusals());
     options.set("proclaim", leader.proclaim(), Function.identity(), LeadOptions::value);
     options.set("ttl", leader.ttl(), TaskParser::duration, LeadOptions::ttl);
     options.set("stopMargin", leader.stopMargin(), TaskParser::duration, LeadOptions::stopMargin);
@@ -72,7 +83,13 @@ final class TaskParser {
   }
 
   private static void lead(BeanMethod method, String name, Term term) throws Exception {
-    method.call(name, term);
+    String token = Long.toUnsignedString(term.token());
+    LOG.info("this replica leads " + term.name() + " (token " + token + ")");
+    try {
+      method.call(name, term);
+    } finally {
+      LOG.info("this replica no longer leads " + term.name() + " (token " + token + ")");
+    }
     // A plain return would end this replica's campaign, and in time leave the service no leader.
     Assert.state(term.isCancelled(), "a @TenureLeader method must run until it is interrupted");
   }
@@ -87,7 +104,7 @@ final class TaskParser {
     ZoneId zone = required("zone", job.zone(), TaskParser::zone);
     // A cancelled run is repeated, even if it commits. The last tenth is for the release.
     Duration finishWithin = shutdownTimeout.minus(shutdownTimeout.dividedBy(10));
-    var options = new Options<>(JobOptions.defaults().finishWithin(finishWithin));
+    var options = new Options<>(JobOptions.defaults().finishWithin(finishWithin).outlastRefusals());
     options.set("attempts", job.attempts(), Integer::valueOf, JobOptions::attempts);
     options.set("retryAfter", job.retryAfter(), TaskParser::duration, JobOptions::retryAfter);
     options.set("maxTime", job.maxTime(), TaskParser::duration, JobOptions::maxTime);
@@ -100,30 +117,17 @@ final class TaskParser {
         "reportMessages", job.reportMessages(), TaskParser::flag, JobOptions::reportMessages);
     String lease = names.of(name);
     Function<Tenure, Task> start =
-        client -> client.schedule(lease, cron, zone, options.value, run -> method.call(name, run));
+        client ->
+            client.schedule(
+                lease, cron, zone, options.value, run -> method.observe(observer, name, run));
     return Optional.of(new Definition(lease, method.declaration(), start));
   }
 
-  /** Catches the usual mistakes without the cluster, which parses the fields. */
   private static String cron(String text) {
-    if (!text.equals(Scheduled.CRON_DISABLED) && !text.startsWith("@")) {
-      String[] fields = text.split("\\s+", -1);
-      Assert.isTrue(
-          fields.length == 5 || (fields.length == 6 && fields[0].matches("0+")),
-          "it needs five fields, or six whose seconds are 0");
-      if (fields.length == 6) {
-        checkDays(fields[3], fields[5]);
-      }
+    if (!text.equals(Scheduled.CRON_DISABLED)) {
+      CronCheck.check(text);
     }
     return text;
-  }
-
-  /** Spring accepts these days, but the cluster does not, because schedulers disagree on them. */
-  private static void checkDays(String day, String weekday) {
-    Assert.isTrue(day.matches("[*?]") || weekday.matches("[*?]"), "it restricts both day fields");
-    boolean hasOpenStep = weekday.matches("(.*,)?[^,-]*/.*");
-    boolean hasQuartzNumber = day.equals("?") && weekday.matches("[^#]*[0-9].*");
-    Assert.isTrue(!hasOpenStep && !hasQuartzNumber, "name the weekdays, as in MON-FRI");
   }
 
   private static ZoneId zone(String text) {

@@ -1,9 +1,11 @@
 package tenure.spring;
 
+import io.micrometer.observation.ObservationRegistry;
 import net.javacrumbs.shedlock.core.LockProvider;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
-import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -11,19 +13,20 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Fallback;
 import org.springframework.context.annotation.Import;
 import org.springframework.core.env.Environment;
 import org.springframework.integration.support.locks.LockRegistry;
 import tenure.Tenure;
 import tenure.internal.loop.Log;
 
-/** The starter's beans. The application's own client, registry or provider replaces ours. */
+/** The starter's beans. The application's own client, registry or provider has priority. */
 @AutoConfiguration
 @EnableConfigurationProperties(TenureProperties.class)
 @Import({Boot3Health.class, Boot4Health.class})
 public final class TenureAutoConfiguration {
   TenureAutoConfiguration(Environment environment) {
-    TenureProperties.rejectUnknown(environment);
+    UnknownProperties.reject(environment);
     // The JDK's logging drops its handlers at SIGTERM, which would hide a loss during the drain.
     Log.redirect(TenureAutoConfiguration::log);
   }
@@ -39,10 +42,12 @@ public final class TenureAutoConfiguration {
   @Bean
   @ConditionalOnMissingBean
   Tenure tenure(TenureProperties properties) {
-    Tenure.Builder builder = Tenure.builder();
-    properties.applyAccess(builder);
-    properties.applyOptions(builder);
-    return builder.open();
+    return properties.open();
+  }
+
+  @Bean
+  Connection tenureConnection(Tenure client) {
+    return new Connection(new Internals(client));
   }
 
   @Bean
@@ -60,8 +65,10 @@ public final class TenureAutoConfiguration {
       Tenure client,
       LeaseNames names,
       ConfigurableListableBeanFactory beans,
-      Environment environment) {
-    return new AnnotatedTasks(client, beans, new TaskParser(names, beans, environment));
+      Environment environment,
+      ObjectProvider<JobObserver> observers) {
+    JobObserver observer = observers.getIfAvailable(() -> JobObserver.NONE);
+    return new AnnotatedTasks(client, beans, new TaskParser(names, beans, environment, observer));
   }
 
   @Bean
@@ -70,42 +77,80 @@ public final class TenureAutoConfiguration {
   }
 
   @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(ObservationRegistry.class)
+  static class MicrometerBeans {
+    @Bean
+    static Observations tenureObservations(
+        Tenure client, ObjectProvider<ObservationRegistry> registries) {
+      return new Observations(new Internals(client), registries);
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass(LockProvider.class)
   static class ShedLockBeans {
-    @Bean
-    @ConditionalOnMissingBean(LockProvider.class)
+    @Bean(ProviderFallback.OUR_BEAN)
+    @Fallback
+    @ConditionalOnMissingBean(name = ProviderFallback.OUR_BEAN)
     static TenureLockProvider tenureLockProvider(Tenure client, LeaseNames names, OpenLocks locks) {
       return new TenureLockProvider(client, names, locks, null);
     }
 
     @Bean
-    static BridgeInstaller<?> tenureShedLockBridge(ListableBeanFactory beans) {
+    static ProviderFallback tenureProviderFallback() {
+      return new ProviderFallback();
+    }
+
+    @Bean
+    static BridgeInstaller<?> tenureShedLockBridge(ConfigurableListableBeanFactory beans) {
       return new BridgeInstaller<>(
           beans,
           LockProvider.class,
-          "tenureLockProvider",
+          ProviderFallback.OUR_BEAN,
           "tenure.bridge.shedlock",
-          TenureLockProvider::new);
+          old ->
+              TenureLockProvider.bridge(
+                  beans.getBean(Tenure.class),
+                  beans.getBean(LeaseNames.class),
+                  beans.getBean(OpenLocks.class),
+                  old));
+    }
+
+    @Bean
+    static ShedLockNames tenureShedLockNames(
+        Tenure client,
+        LeaseNames names,
+        ConfigurableListableBeanFactory beans,
+        @Qualifier("tenureShedLockBridge") BridgeInstaller<?> providers) {
+      return new ShedLockNames(new Internals(client), names, beans, providers);
     }
   }
 
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass(LockRegistry.class)
+  @EnableConfigurationProperties(RegistryProperties.class)
   static class IntegrationBeans {
     @Bean
     @ConditionalOnMissingBean(LockRegistry.class)
-    static TenureLockRegistry tenureLockRegistry(Tenure client, LeaseNames names, OpenLocks locks) {
-      return new TenureLockRegistry(client, names, locks, null);
+    static TenureLockRegistry tenureLockRegistry(
+        Tenure client, LeaseNames names, OpenLocks locks, RegistryProperties properties) {
+      return new TenureLockRegistry(client, names, locks, properties, null);
     }
 
     @Bean
-    static BridgeInstaller<?> tenureLockRegistryBridge(ListableBeanFactory beans) {
+    static BridgeInstaller<?> tenureLockRegistryBridge(ConfigurableListableBeanFactory beans) {
       return new BridgeInstaller<>(
           beans,
           LockRegistry.class,
           "tenureLockRegistry",
           "tenure.bridge.lock-registry",
-          TenureLockRegistry::new);
+          old ->
+              new TenureLockRegistry(
+                  beans.getBean(Tenure.class),
+                  beans.getBean(LeaseNames.class),
+                  beans.getBean(OpenLocks.class),
+                  beans.getBean(RegistryProperties.class),
+                  old));
     }
   }
 }

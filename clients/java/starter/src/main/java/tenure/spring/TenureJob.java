@@ -5,6 +5,7 @@ import java.lang.annotation.ElementType;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
+import org.springframework.aot.hint.annotation.Reflective;
 import tenure.Run;
 
 /**
@@ -16,6 +17,7 @@ import tenure.Run;
  * <p>All attributes resolve <code>${…}</code>. A duration has a unit, as in {@code 30s}.
  */
 @Documented
+@Reflective
 @Retention(RetentionPolicy.RUNTIME)
 @Target(ElementType.METHOD)
 public @interface TenureJob {

@@ -5,6 +5,7 @@ import java.lang.annotation.ElementType;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
+import org.springframework.aot.hint.annotation.Reflective;
 import tenure.Term;
 
 /**
@@ -17,6 +18,7 @@ import tenure.Term;
  * <p>All attributes resolve <code>${…}</code>. A duration has a unit, as in {@code 30s}.
  */
 @Documented
+@Reflective
 @Retention(RetentionPolicy.RUNTIME)
 @Target(ElementType.METHOD)
 public @interface TenureLeader {

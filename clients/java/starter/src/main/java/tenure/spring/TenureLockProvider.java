@@ -8,6 +8,7 @@ import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
@@ -38,6 +39,31 @@ final class TenureLockProvider implements ExtensibleLockProvider {
     this.names = names;
     this.locks = locks;
     this.oldProvider = oldProvider;
+  }
+
+  /**
+   * Returns the bridge to an old provider. If that provider extends its locks by itself, ours must
+   * last as long, or a replica without the bridge could start a slow job again.
+   */
+  static LockProvider bridge(Tenure client, LeaseNames names, OpenLocks locks, LockProvider old) {
+    if (!(old instanceof KeepAliveLockProvider)) {
+      return new TenureLockProvider(client, names, locks, old);
+    }
+    LockProvider selfExtending = configuration -> old.lock(configuration).map(SelfExtending::new);
+    var bridge = new TenureLockProvider(client, names, locks, selfExtending);
+    return new KeepAliveLockProvider(bridge, locks.scheduler());
+  }
+
+  private record SelfExtending(SimpleLock lock) implements SimpleLock {
+    @Override
+    public void unlock() {
+      lock.unlock();
+    }
+
+    @Override
+    public Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
+      return Optional.of(this);
+    }
   }
 
   /** Waits neither for the lease nor through an outage, because a late claim repeats a tick. */

@@ -7,17 +7,9 @@ import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
-import org.springframework.boot.context.properties.bind.BindException;
-import org.springframework.boot.context.properties.bind.BindHandler;
-import org.springframework.boot.context.properties.bind.Bindable;
-import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.DefaultValue;
-import org.springframework.boot.context.properties.bind.UnboundConfigurationPropertiesException;
-import org.springframework.boot.context.properties.bind.handler.NoUnboundElementsBindHandler;
-import org.springframework.boot.context.properties.source.ConfigurationProperty;
-import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
-import org.springframework.core.env.Environment;
 import org.springframework.util.Assert;
+import org.springframework.util.StringUtils;
 import tenure.Tenure;
 
 /**
@@ -61,24 +53,25 @@ public record TenureProperties(
    */
   public record Bridge(boolean shedlock, boolean lockRegistry) {}
 
-  /** Boot's own check would log the value of a misspelled property, which can be a token. */
-  static void rejectUnknown(Environment environment) {
-    var handler =
-        new NoUnboundElementsBindHandler(BindHandler.DEFAULT, new UnboundElementsSourceFilter());
-    try {
-      Binder.get(environment).bindOrCreate("tenure", Bindable.of(TenureProperties.class), handler);
-    } catch (BindException e) {
-      if (e.getCause() instanceof UnboundConfigurationPropertiesException unknown) {
-        var names = unknown.getUnboundProperties().stream().map(ConfigurationProperty::getName);
-        throw new IllegalArgumentException("unknown properties: " + names.toList());
-      }
-      throw e;
+  /** Opens the application's client. */
+  Tenure open() {
+    Tenure.Builder builder = Tenure.builder();
+    applyAccess(builder);
+    applyOptions(builder);
+    Tenure client = builder.open();
+    // If a variable is missing, the namespace "default" would not exclude the other replicas.
+    if ("".equals(namespace) && !client.internals().session.hasChosenNamespace()) {
+      client.close();
+      throw new IllegalArgumentException(
+          "tenure.namespace is empty, and no access file names a namespace."
+              + " Set it, or give it a default, as in ${VARIABLE:default}");
     }
+    return client;
   }
 
-  /** Sets the cluster and the credentials. */
-  void applyAccess(Tenure.Builder builder) {
-    if (endpoints != null) {
+  private void applyAccess(Tenure.Builder builder) {
+    // Without an access file, the client refuses an empty list instead of using localhost.
+    if (endpoints != null && !(endpoints.isEmpty() && StringUtils.hasLength(accessFile))) {
       apply(
           String.join(",", endpoints), "TENURE_ENDPOINTS", unused -> builder.endpoints(endpoints));
     }
@@ -109,15 +102,17 @@ public record TenureProperties(
   /**
    * Spring also binds the variables. They are left to the client, which has its own rules for them:
    * under {@code tenure run}, TENURE_TOKEN is a fencing token and no credential.
+   *
+   * <p>An empty value counts as unset, because <code>${VARIABLE:}</code> gives one.
    */
   private static void apply(@Nullable String value, String variable, Consumer<String> setter) {
-    if (value != null && !value.equals(System.getenv(variable))) {
+    if (value != null && !value.isEmpty() && !value.equals(System.getenv(variable))) {
       setter.accept(value);
     }
   }
 
   /** Spring reads a number without a unit as milliseconds. */
-  private static Duration plausible(String property, Duration value) {
+  static Duration plausible(String property, Duration value) {
     if (value.toMillis() < 200) {
       throw new IllegalArgumentException(
           "%s is %d ms, and must be at least 200 ms. Write a unit, as in 15s"

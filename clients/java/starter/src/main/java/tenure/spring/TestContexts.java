@@ -60,6 +60,10 @@ final class TestContexts implements ContextCustomizerFactory {
     public void customizeContext(
         ConfigurableApplicationContext context, MergedContextConfiguration configuration) {
       register(context, Tenure.class, () -> open(context, TenureExtension.server().builder()));
+      register(
+          context,
+          TestTasks.Users.class,
+          () -> new TestTasks.Users(context.getBeanProvider(AnnotatedTasks.class)));
     }
   }
 

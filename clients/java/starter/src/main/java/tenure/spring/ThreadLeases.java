@@ -1,16 +1,15 @@
 package tenure.spring;
 
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.ConcurrentModificationException;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.CannotAcquireLockException;
+import org.springframework.util.Assert;
 import tenure.Lease;
 import tenure.LockOptions;
 import tenure.RefusedException;
@@ -26,35 +25,37 @@ import tenure.TenureException;
  * unlock does not wait for the cluster.
  */
 final class ThreadLeases {
-  private static final Log LOG = LogFactory.getLog(ThreadLeases.class);
-  private static final long MARGIN_MS_MAX = 1_000;
-  private static final Set<String> LOSS_CODES = Set.of("lost", "stale_token", "not_yours");
-
   private record Owner(Thread thread, String name) {}
 
   private final Tenure client;
   private final OpenLocks locks;
+  private final LockOptions defaults;
   private final Map<Owner, Hold> holds = new ConcurrentHashMap<>();
 
-  ThreadLeases(Tenure client, OpenLocks locks) {
+  ThreadLeases(Tenure client, OpenLocks locks, LockOptions defaults) {
+    this.defaults = defaults;
     this.client = client;
     this.locks = locks;
   }
 
   /** Takes or re-enters the lease {@code name}. A {@code wait} of null has no limit. */
-  boolean enter(String key, String name, @Nullable Duration wait, LockOptions options)
+  boolean enter(String key, String name, @Nullable Duration wait, @Nullable Duration ttl)
       throws InterruptedException {
     var owner = new Owner(Thread.currentThread(), name);
     Hold hold = holds.get(owner);
+    if (hold != null && !hold.expectsUnlock()) {
+      end(owner, hold);
+      hold = null;
+    }
     if (hold == null) {
       // A waiter also delays a shutdown, or its work could start while the DataSource closes.
       CompletableFuture<Void> waiting = locks.beginWork();
       try {
-        Optional<Lease> lease = acquire(name, wait, options);
+        Optional<Lease> lease = acquire(name, wait, ttl == null ? defaults : defaults.ttl(ttl));
         if (lease.isEmpty()) {
           return false;
         }
-        hold = new Hold(owner, key, lease.get());
+        hold = new Hold(key, lease.get(), locks.beginWork(), it -> holds.remove(owner, it));
       } finally {
         waiting.complete(null);
       }
@@ -70,7 +71,7 @@ final class ThreadLeases {
 
   /** Unlocks once. The last unlock throws if the lease was lost. */
   void exit(String name) {
-    if (!current(name).exit()) {
+    if (!exitOnce(name)) {
       throw new ConcurrentModificationException(
           name + " was lost before its unlock, so another holder may have worked at the same time");
     }
@@ -78,7 +79,56 @@ final class ThreadLeases {
 
   /** Unlocks once, if no work has relied on the lease. */
   void undoEnter(String name) {
-    current(name).exit();
+    exitOnce(name);
+  }
+
+  /**
+   * Extends the lease for any thread, and then runs {@code renewOld}. If either fails, the lease
+   * expires, because a program that is told of a loss may neither work nor unlock.
+   */
+  void renew(String name, @Nullable Duration ttl, Runnable renewOld) {
+    Assert.isTrue(ttl == null || ttl.toMillis() > 0, "the ttl must be at least 1 ms");
+    Hold hold = toRenew(name);
+    boolean isRenewed = false;
+    try {
+      Assert.state(
+          hold.renew(ttl == null ? hold.lease().ttl() : ttl),
+          "cannot renew " + name + ": its lease is lost, or the cluster has not responded in time");
+      renewOld.run();
+      isRenewed = true;
+    } finally {
+      if (!isRenewed) {
+        hold.giveUp();
+      }
+    }
+  }
+
+  /** Another thread may renew for a hold that was lost, so that one comes before its successor. */
+  private Hold toRenew(String name) {
+    Hold own = holds.get(new Owner(Thread.currentThread(), name));
+    if (own != null && own.expectsUnlock()) {
+      return own;
+    }
+    return holds.values().stream()
+        .filter(hold -> hold.lease().name().equals(name) && hold.expectsUnlock())
+        .min(Comparator.comparing(Hold::isHeld))
+        .orElseThrow(
+            () ->
+                new IllegalStateException(
+                    "cannot renew " + name + ": this replica does not hold it"));
+  }
+
+  /** Returns false if this was the last unlock, and the lease was lost. */
+  private boolean exitOnce(String name) {
+    Hold hold = current(name);
+    hold.count--;
+    return hold.count > 0 || end(new Owner(hold.thread, name), hold);
+  }
+
+  private boolean end(Owner owner, Hold hold) {
+    holds.remove(owner);
+    locks.unlocked(hold);
+    return hold.end();
   }
 
   boolean isReentered(String name) {
@@ -86,7 +136,7 @@ final class ThreadLeases {
   }
 
   boolean isHeld(String name) {
-    return current(name).lease.isHeld();
+    return current(name).isHeld();
   }
 
   private Hold current(String name) {
@@ -112,69 +162,6 @@ final class ThreadLeases {
         return Optional.empty();
       }
       throw new CannotAcquireLockException("cannot lock " + name + ": " + e.getMessage(), e);
-    }
-  }
-
-  private final class Hold implements OpenLocks.Section {
-    private final Owner owner;
-    private final Lease lease;
-    private final Fencing.Scope scope;
-    private final CompletableFuture<Void> done = locks.beginWork();
-
-    /** The locks that lack their unlock. Only the owner's thread uses it. */
-    private int count;
-
-    Hold(Owner owner, String key, Lease lease) {
-      this.owner = owner;
-      this.lease = lease;
-      this.scope = Fencing.enter(key, lease.token(), lease::isHeld);
-    }
-
-    boolean isEnding() {
-      return lease.remaining().toMillis() <= Math.min(MARGIN_MS_MAX, lease.ttl().toMillis() / 5);
-    }
-
-    /** Returns false if this was the last unlock, and the lease was lost. */
-    boolean exit() {
-      count--;
-      if (count > 0) {
-        return true;
-      }
-      holds.remove(owner);
-      scope.close();
-      locks.unlocked(this);
-      done.complete(null);
-      boolean wasHeld = lease.isHeld();
-      if (isEnding()) {
-        var unused = lease.releaseAsync();
-        return wasHeld;
-      }
-      try {
-        lease.release();
-      } catch (TenureException e) {
-        if (e instanceof RefusedException refusal && LOSS_CODES.contains(refusal.code())) {
-          return false;
-        }
-        // The work was protected, and the client repeats an unanswered release.
-        LOG.warn(lease.name() + ": the release is not confirmed: " + e.getMessage());
-      }
-      return wasHeld;
-    }
-
-    @Override
-    public Lease lease() {
-      return lease;
-    }
-
-    @Override
-    public boolean endIfAbandoned() {
-      if (owner.thread().isAlive() || !holds.remove(owner, this)) {
-        return false;
-      }
-      LOG.warn("releasing " + lease.name() + ": " + owner.thread() + " ended without an unlock");
-      done.complete(null);
-      var unused = lease.releaseAsync();
-      return true;
     }
   }
 }

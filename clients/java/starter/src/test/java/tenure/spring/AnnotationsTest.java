@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static tenure.spring.Applications.application;
 import static tenure.spring.Applications.health;
 import static tenure.spring.Applications.isFree;
+import static tenure.spring.Applications.readiness;
 import static tenure.spring.Applications.tokenOf;
 import static tenure.spring.Applications.until;
 
@@ -17,6 +18,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.Scheduled;
 import tenure.Run;
@@ -25,7 +28,7 @@ import tenure.Term;
 import tenure.testing.TenureExtension;
 import tenure.testing.TestServer;
 
-@ExtendWith(TenureExtension.class)
+@ExtendWith({TenureExtension.class, OutputCaptureExtension.class})
 class AnnotationsTest {
   static class Relay {
     final AtomicInteger terms = new AtomicInteger();
@@ -45,7 +48,7 @@ class AnnotationsTest {
   }
 
   @Test
-  void leaderCampaignsAgainAndFollowsTheLifecycle(Tenure client) {
+  void leaderCampaignsAgainAndFollowsTheLifecycle(Tenure client, CapturedOutput log) {
     var relay = new Relay();
     application()
         .withPropertyValues("tenure.prefix=shop/")
@@ -56,6 +59,7 @@ class AnnotationsTest {
               assertThat(relay.token).isEqualTo(tokenOf("shop/relay"));
               assertThat(client.holder("shop/relay").orElseThrow().value()).isEqualTo("here");
               assertThat(health(context)).isEqualTo("UP");
+              assertThat(log).contains("this replica leads shop/relay (token " + relay.token);
               context.stop();
               assertThat(isFree("shop/relay")).isTrue();
               context.start();
@@ -104,12 +108,17 @@ class AnnotationsTest {
         .run(context -> assertThat(context.getBean(AnnotatedTasks.class).health()).isEmpty());
   }
 
+  /** Only the cluster knows that fifth Mondays of February are years apart. */
   @Test
-  void refusedScheduleIsDown() {
+  void refusedScheduleAffectsOnlyReadiness() {
     application()
-        .withPropertyValues("cron=61 * * * *")
+        .withPropertyValues("cron=0 0 0 * 2 MON#5")
         .withBean(Report.class)
-        .run(context -> until(() -> health(context).equals("DOWN")));
+        .run(
+            context -> {
+              until(() -> readiness(context).equals("DOWN"));
+              assertThat(health(context)).isEqualTo("UP");
+            });
   }
 
   @ParameterizedTest
@@ -118,6 +127,12 @@ class AnnotationsTest {
     "cron=0 0 9 ? * 1-5, name the weekdays",
     "cron=0 0 9 * * */2, name the weekdays",
     "cron=0 0 9 1-7 * MON, both day fields",
+    "cron=0 0 24 * * *, the hour is 24",
+    "cron=0 0 0 30 2 *, lack that day",
+    "cron=0 0 0 L-3 * *, days before the last one",
+    "cron=0 22-2 * * *, as two",
+    "cron=0 0 * MAI *, is no month",
+    "cron=@reboot, the known names",
     "cron=${unset}, unset",
     "zone=Mars/Olympus, zone \"Mars/Olympus\"",
     "zone=GMT+2, give a name",

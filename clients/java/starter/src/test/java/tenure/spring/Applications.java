@@ -2,13 +2,14 @@ package tenure.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
-import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
+import org.springframework.test.util.ReflectionTestUtils;
 import tenure.testing.TenureExtension;
 
 /** Applications with the starter, on the server of {@link TenureExtension}. */
@@ -47,6 +48,16 @@ final class Applications {
   }
 
   static String health(ApplicationContext context) {
-    return context.getBean(HealthIndicator.class).health().getStatus().getCode();
+    return status(context.getBean("tenureHealthIndicator"));
+  }
+
+  static String readiness(ApplicationContext context) {
+    return status(context.getBean("tenureReadinessHealthIndicator"));
+  }
+
+  /** The two versions of Boot have different types with the same methods. */
+  private static String status(Object indicator) {
+    Object health = Objects.requireNonNull(ReflectionTestUtils.invokeMethod(indicator, "health"));
+    return String.valueOf(ReflectionTestUtils.invokeGetterMethod(health, "status"));
   }
 }

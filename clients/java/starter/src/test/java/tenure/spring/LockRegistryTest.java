@@ -96,8 +96,9 @@ class LockRegistryTest {
   }
 
   @Test
-  void lockOfADeadThreadIsReleased() {
+  void lockOfADeadThreadIsReleasedAfterItsTtl() {
     application()
+        .withPropertyValues("tenure.ttl=2s")
         .run(
             context -> {
               assertThat(onOtherThread(() -> obtain(context, "dead").tryLock())).isTrue();

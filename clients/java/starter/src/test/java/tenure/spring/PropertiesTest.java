@@ -5,9 +5,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.boot.test.context.ConfigDataApplicationContextInitializer;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.core.io.ClassPathResource;
 import tenure.Tenure;
@@ -15,6 +19,8 @@ import tenure.testing.TenureExtension;
 
 /** Runs without the extension, which would override the properties. */
 class PropertiesTest {
+  private static final String TOKEN = "tenure-token-s3cret";
+
   private static ApplicationContextRunner application() {
     return Applications.application()
         .withPropertyValues("tenure.endpoints=" + TenureExtension.server().endpoint());
@@ -56,6 +62,38 @@ class PropertiesTest {
   }
 
   @ParameterizedTest
+  @CsvSource({"access-file", "token", "token-file", "ca", "holder"})
+  void emptyValueIsUnset(String property) {
+    application()
+        .withPropertyValues("tenure." + property + "=${UNSET_VARIABLE:}")
+        .run(context -> context.getBean(Tenure.class).tryLock("empty").orElseThrow().release());
+  }
+
+  @Test
+  void configTreeMayContainTheAccessFile(@TempDir Path secrets) throws IOException {
+    Path file = secrets.resolve("tenure.json");
+    String access = "{\"endpoints\": [\"%s\"], \"namespace\": \"shop\", \"token\": \"%s\"}";
+    Files.writeString(file, access.formatted(TenureExtension.server().endpoint(), TOKEN));
+    ApplicationContextRunner application =
+        Applications.application()
+            .withInitializer(new ConfigDataApplicationContextInitializer())
+            .withPropertyValues(
+                "spring.config.import=configtree:" + secrets + "/",
+                "tenure.access-file=" + file,
+                "tenure.endpoints=${UNSET_VARIABLE:}",
+                "tenure.namespace=${UNSET_VARIABLE:}");
+    application.run(
+        context -> assertThat(context.getBean(Tenure.class).namespace()).isEqualTo("shop"));
+
+    Files.writeString(secrets.resolve("tenure.prefx"), "shop/");
+    application.run(
+        context ->
+            assertThat(context)
+                .getFailure()
+                .hasRootCauseMessage("unknown properties: [tenure.prefx]"));
+  }
+
+  @ParameterizedTest
   @CsvSource({
     "tenure.bridge.redis, true",
     "tenure.ttl, soon",
@@ -63,6 +101,9 @@ class PropertiesTest {
     "tenure.prefix, ../",
     "tenure.prefix, ${unset}/",
     "tenure.namespace, ${unset}",
+    "tenure.namespace, ${UNSET_VARIABLE:}",
+    "tenure.registry.outage-timeout, 5",
+    "tenure.registry.timeout, 5s",
     "tenure.cert, without-a-key.pem",
     "tenure.bridge.shedlock, true",
   })
@@ -76,7 +117,11 @@ class PropertiesTest {
   void metadataDescribesTheProperties() throws IOException {
     var metadata = new ClassPathResource("META-INF/spring-configuration-metadata.json");
     assertThat(metadata.getContentAsString(StandardCharsets.UTF_8))
-        .contains("tenure.bridge.lock-registry", "tenure.access-file", "Path of an access file");
+        .contains(
+            "tenure.bridge.lock-registry",
+            "tenure.access-file",
+            "Path of an access file",
+            "tenure.registry.outage-timeout");
   }
 
   @Test

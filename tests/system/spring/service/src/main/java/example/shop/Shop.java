@@ -7,6 +7,7 @@ import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.integration.support.locks.LockRegistry;
+import org.springframework.integration.support.locks.RenewableLockRegistry;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.web.bind.annotation.GetMapping;
@@ -40,6 +41,12 @@ public class Shop {
     } finally {
       lock.unlock();
     }
+  }
+
+  /** Renews on another thread, as a watchdog does. */
+  @GetMapping("/renew")
+  public void renew() {
+    ((RenewableLockRegistry) locks).renewLock("order");
   }
 
   @Scheduled(cron = "${shop.ticks:*/2 * * * * *}")

@@ -1,0 +1,115 @@
+package tenure.spring;
+
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Predicate;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import tenure.Lease;
+import tenure.RefusedException;
+import tenure.TenureException;
+
+/** One thread's lease of a registry's lock, from its first lock to its last unlock. */
+final class Hold implements OpenLocks.Section {
+  private static final Log LOG = LogFactory.getLog(Hold.class);
+  private static final long MARGIN_MS_MAX = 1_000;
+  private static final Set<String> LOSS_CODES = Set.of("lost", "stale_token", "not_yours");
+
+  final Thread thread = Thread.currentThread();
+
+  /** The locks that lack their unlock. Only {@code thread} uses it. */
+  int count;
+
+  private final Lease lease;
+  private final Fencing.Scope scope;
+  private final CompletableFuture<Void> done;
+
+  /** Removes this hold from its registry, and returns whether it was still there. */
+  private final Predicate<Hold> forget;
+
+  /** Until when the program may count on the lock, as of its lock or its last renewal. */
+  private final AtomicLong promisedUntilNanos;
+
+  /** Whether a renewal has failed. The program then knows of the loss, and may never unlock. */
+  private volatile boolean isGivenUp;
+
+  Hold(String key, Lease lease, CompletableFuture<Void> done, Predicate<Hold> forget) {
+    this.lease = lease;
+    this.done = done;
+    this.forget = forget;
+    scope = Fencing.enter(key, lease.token(), this::isHeld);
+    promisedUntilNanos = new AtomicLong(System.nanoTime() + lease.ttl().toNanos());
+  }
+
+  @Override
+  public Lease lease() {
+    return lease;
+  }
+
+  @Override
+  public boolean expectsUnlock() {
+    return !isGivenUp;
+  }
+
+  boolean isHeld() {
+    return !isGivenUp && lease.isHeld();
+  }
+
+  boolean isEnding() {
+    return lease.remaining().toMillis() <= Math.min(MARGIN_MS_MAX, lease.ttl().toMillis() / 5);
+  }
+
+  /** Returns whether the cluster has confirmed that the lease lasts for this time. */
+  boolean renew(Duration ttl) {
+    long untilNanos = System.nanoTime() + TimeUnit.NANOSECONDS.convert(ttl);
+    promisedUntilNanos.accumulateAndGet(untilNanos, (old, next) -> next - old > 0 ? next : old);
+    return !isGivenUp && lease.internals().renew(ttl.toMillis());
+  }
+
+  /** Lets the lease expire, as in Redis. Another thread may still work under it until then. */
+  void giveUp() {
+    isGivenUp = true;
+    lease.internals().letExpire("renewLock has failed");
+    done.complete(null);
+  }
+
+  /** Releases the lease. Returns false if it was lost. */
+  boolean end() {
+    scope.close();
+    done.complete(null);
+    boolean wasHeld = isHeld();
+    if (isGivenUp || isEnding()) {
+      var unused = lease.releaseAsync();
+      return wasHeld;
+    }
+    try {
+      lease.release();
+    } catch (TenureException e) {
+      if (e instanceof RefusedException refusal && LOSS_CODES.contains(refusal.code())) {
+        return false;
+      }
+      // The work was protected, and the client repeats an unanswered release.
+      LOG.warn(lease.name() + ": the release is not confirmed: " + e.getMessage());
+    }
+    return wasHeld;
+  }
+
+  /** Other threads can renew the lock of a thread that has ended, so it lasts for its ttl. */
+  @Override
+  public boolean endIfAbandoned() {
+    boolean isPromised = System.nanoTime() - promisedUntilNanos.get() < 0;
+    if (thread.isAlive()) {
+      return false;
+    }
+    done.complete(null);
+    if (isPromised || !forget.test(this)) {
+      return false;
+    }
+    LOG.warn("releasing " + lease.name() + ": " + thread + " ended without an unlock");
+    var unused = lease.releaseAsync();
+    return true;
+  }
+}
