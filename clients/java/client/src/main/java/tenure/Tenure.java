@@ -87,9 +87,9 @@ public final class Tenure implements AutoCloseable {
    * Returns why the cluster gives this client no lease, until the next success. It sends no
    * request.
    *
-   * <p>After an {@link OtherClusterException}, the program must restart. Any other exception is for
-   * refused credentials or a refused name, which a restart does not cure. An outage is no
-   * rejection.
+   * <p>After an {@link OtherClusterException}, the program must restart. A {@link RefusedException}
+   * is for its credentials or a name. An {@link UnavailableException} means that some endpoints
+   * reject the client, and the others do not respond. An outage alone is no rejection.
    */
   public Optional<RuntimeException> rejection() {
     return Optional.ofNullable(session.rejections.last()).map(Outcomes::exception);
@@ -180,7 +180,12 @@ public final class Tenure implements AutoCloseable {
       wait.end(error);
       throw error;
     }
-    wait.end(null);
+    try {
+      wait.end(null);
+    } catch (RuntimeException | Error error) {
+      lease.close();
+      throw error;
+    }
     return lease;
   }
 

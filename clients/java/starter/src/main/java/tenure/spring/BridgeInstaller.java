@@ -90,10 +90,16 @@ final class BridgeInstaller<T> implements BeanPostProcessor, SmartInitializingSi
 
   /** Whether all of the application's locks of this type are in Tenure. */
   boolean usesTenure() {
-    return isEnabled() || oldStores().isEmpty();
+    boolean hasOurs =
+        beans.containsLocalBean(ourBean) || beans.getDependentBeans(ourBean).length > 0;
+    return isEnabled() || (hasOurs && oldStores().isEmpty());
   }
 
   private boolean isEnabled() {
+    return isEnabled(beans, property);
+  }
+
+  static boolean isEnabled(ListableBeanFactory beans, String property) {
     return Binder.get(beans.getBean(Environment.class)).bind(property, Boolean.class).orElse(false);
   }
 

@@ -4,7 +4,6 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
@@ -23,6 +22,11 @@ final class Hold implements OpenLocks.Section {
   /** The locks that lack their unlock. Only {@code thread} uses it. */
   int count;
 
+  /**
+   * Whether {@code thread} itself has had an exception since a renewal failed. Only it uses this.
+   */
+  boolean isOwnerTold;
+
   private final Lease lease;
   private final Fencing.Scope scope;
   private final CompletableFuture<Void> done;
@@ -31,7 +35,7 @@ final class Hold implements OpenLocks.Section {
   private final Predicate<Hold> forget;
 
   /** Until when the program may count on the lock, as of its lock or its last renewal. */
-  private final AtomicLong promisedUntilNanos;
+  private long promisedUntilNanos;
 
   /** Whether a renewal has failed. The program then knows of the loss, and may never unlock. */
   private volatile boolean isGivenUp;
@@ -41,7 +45,7 @@ final class Hold implements OpenLocks.Section {
     this.done = done;
     this.forget = forget;
     scope = Fencing.enter(key, lease.token(), this::isHeld);
-    promisedUntilNanos = new AtomicLong(System.nanoTime() + lease.ttl().toNanos());
+    promisedUntilNanos = System.nanoTime() + lease.ttl().toNanos();
   }
 
   @Override
@@ -64,9 +68,15 @@ final class Hold implements OpenLocks.Section {
 
   /** Returns whether the cluster has confirmed that the lease lasts for this time. */
   boolean renew(Duration ttl) {
-    long untilNanos = System.nanoTime() + TimeUnit.NANOSECONDS.convert(ttl);
-    promisedUntilNanos.accumulateAndGet(untilNanos, (old, next) -> next - old > 0 ? next : old);
+    promise(ttl);
     return !isGivenUp && lease.internals().renew(ttl.toMillis());
+  }
+
+  private synchronized void promise(Duration ttl) {
+    long untilNanos = System.nanoTime() + TimeUnit.NANOSECONDS.convert(ttl);
+    if (untilNanos - promisedUntilNanos > 0) {
+      promisedUntilNanos = untilNanos;
+    }
   }
 
   /** Lets the lease expire, as in Redis. Another thread may still work under it until then. */
@@ -99,13 +109,12 @@ final class Hold implements OpenLocks.Section {
 
   /** Other threads can renew the lock of a thread that has ended, so it lasts for its ttl. */
   @Override
-  public boolean endIfAbandoned() {
-    boolean isPromised = System.nanoTime() - promisedUntilNanos.get() < 0;
+  public synchronized boolean endIfAbandoned() {
     if (thread.isAlive()) {
       return false;
     }
     done.complete(null);
-    if (isPromised || !forget.test(this)) {
+    if (System.nanoTime() - promisedUntilNanos < 0 || !forget.test(this)) {
       return false;
     }
     LOG.warn("releasing " + lease.name() + ": " + thread + " ended without an unlock");

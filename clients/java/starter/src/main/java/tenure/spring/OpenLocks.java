@@ -25,9 +25,6 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
   private static final Log LOG = LogFactory.getLog(OpenLocks.class);
   private static final long SWEEP_MS = 500;
 
-  /** In an outage, an extend blocks its thread for the request timeout. */
-  private static final int THREADS = 2;
-
   /** The use of one lease by the application. */
   interface Section {
     Lease lease();
@@ -46,15 +43,22 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
 
   private final Set<CompletableFuture<Void>> work = ConcurrentHashMap.newKeySet();
   private final TransactionWarning transactionWarning = new TransactionWarning();
-  private final ScheduledExecutorService scheduler;
+  private final ScheduledExecutorService sweeper = daemon("tenure-open-locks-");
+
+  /** Is separate, because an extend blocks its thread in an outage. */
+  private final ScheduledExecutorService scheduler = daemon("tenure-bridge-");
+
   private volatile boolean isRunning;
 
   OpenLocks() {
-    var threads = new CustomizableThreadFactory("tenure-open-locks-");
-    threads.setDaemon(true);
-    scheduler = Executors.newScheduledThreadPool(THREADS, threads);
     var unused =
-        scheduler.scheduleWithFixedDelay(this::sweep, SWEEP_MS, SWEEP_MS, TimeUnit.MILLISECONDS);
+        sweeper.scheduleWithFixedDelay(this::sweep, SWEEP_MS, SWEEP_MS, TimeUnit.MILLISECONDS);
+  }
+
+  private static ScheduledExecutorService daemon(String name) {
+    var threads = new CustomizableThreadFactory(name);
+    threads.setDaemon(true);
+    return Executors.newSingleThreadScheduledExecutor(threads);
   }
 
   /** Runs the extends of a bridge's locks, until the context is destroyed. */
@@ -141,6 +145,7 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
 
   @Override
   public void destroy() {
+    sweeper.shutdownNow();
     scheduler.shutdownNow();
   }
 }

@@ -1,51 +1,58 @@
 package tenure.spring;
 
 import java.util.List;
-import java.util.function.Supplier;
 import net.javacrumbs.shedlock.core.LockProvider;
+import org.springframework.beans.factory.BeanFactoryUtils;
+import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectFactory;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
-import org.springframework.util.function.SingletonSupplier;
 import tenure.Tenure;
 
 /**
- * Hides our fallback provider beside the application's only one, which can still inject it.
+ * Removes our fallback provider where it could do harm.
  *
- * <p>If ShedLock 6 counts two providers, it fails each tick, even if one of them is a fallback.
+ * <p>It would bypass a bridge, or the provider of a parent context. And if ShedLock 6 counts two
+ * providers, it fails each tick, even if one is a fallback. So beside the application's only
+ * provider, ours is no bean, and only that provider can inject it.
  */
 final class ProviderFallback implements BeanFactoryPostProcessor {
   static final String OUR_BEAN = "tenureLockProvider";
+  static final String BRIDGE_PROPERTY = "tenure.bridge.shedlock";
 
   @Override
   public void postProcessBeanFactory(ConfigurableListableBeanFactory beans) {
     List<String> others = BridgeInstaller.otherBeans(beans, LockProvider.class, OUR_BEAN);
-    if (others.size() != 1) {
-      return;
-    }
-    String other = others.get(0);
+    boolean isInherited = parentHasProvider(beans);
+    boolean isBridged = !others.isEmpty() && BridgeInstaller.isEnabled(beans, BRIDGE_PROPERTY);
     // Code that was generated ahead of time lacks the definition already.
-    if (beans.containsBeanDefinition(OUR_BEAN)) {
+    if ((others.size() == 1 || isInherited || isBridged) && isOurs(beans)) {
       ((BeanDefinitionRegistry) beans).removeBeanDefinition(OUR_BEAN);
     }
-    if (!beans.containsBeanDefinition(other)) {
-      return; // A finished singleton injects nothing.
+    if (others.size() == 1 && !isInherited) {
+      ObjectFactory<Object> dependency = () -> forWrapper(beans, others.get(0));
+      beans.registerResolvableDependency(LockProvider.class, dependency);
     }
-    // Otherwise Spring would prefer the dependency below, and bypass the application's provider.
-    beans.getBeanDefinition(other).setPrimary(true);
-    Supplier<LockProvider> ours = SingletonSupplier.of(() -> create(beans));
-    ObjectFactory<LockProvider> dependency =
-        () -> {
-          if (beans.isCurrentlyInCreation(other)) {
-            beans.registerDependentBean(OUR_BEAN, other);
-          }
-          return ours.get();
-        };
-    beans.registerResolvableDependency(LockProvider.class, dependency);
   }
 
-  private static LockProvider create(ConfigurableListableBeanFactory beans) {
+  private static boolean isOurs(ConfigurableListableBeanFactory beans) {
+    return beans.containsBeanDefinition(OUR_BEAN) && beans.getBeanDefinition(OUR_BEAN).isFallback();
+  }
+
+  private static boolean parentHasProvider(ConfigurableListableBeanFactory beans) {
+    return beans.getParentBeanFactory() instanceof ListableBeanFactory parent
+        && BeanFactoryUtils.beanNamesForTypeIncludingAncestors(
+                    parent, LockProvider.class, true, false)
+                .length
+            > 0;
+  }
+
+  private static Object forWrapper(ConfigurableListableBeanFactory beans, String wrapper) {
+    if (!beans.isCurrentlyInCreation(wrapper)) {
+      return new Object(); // Spring ignores a dependency of the wrong type.
+    }
+    beans.registerDependentBean(OUR_BEAN, wrapper);
     return new TenureLockProvider(
         beans.getBean(Tenure.class),
         beans.getBean(LeaseNames.class),

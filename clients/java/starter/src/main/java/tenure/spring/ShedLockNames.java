@@ -54,13 +54,21 @@ final class ShedLockNames implements SmartLifecycle {
       Class<?> type = AutoProxyUtils.determineTargetClass(beans, bean);
       if (type != null) {
         for (String name : MethodIntrospector.selectMethods(type, lookup).values()) {
-          declared.add(Objects.toString(beans.resolveEmbeddedValue(name), ""));
+          declared.add(resolve(name));
         }
       }
     }
     // Only ShedLock can evaluate an expression.
-    declared.removeIf(name -> name.isEmpty() || name.contains("#{"));
+    declared.removeIf(name -> name.isEmpty() || name.contains("#{") || name.contains("${"));
     return declared;
+  }
+
+  private String resolve(String name) {
+    try {
+      return Objects.toString(beans.resolveEmbeddedValue(name), "");
+    } catch (IllegalArgumentException unresolved) {
+      return ""; // The job may be disabled in this profile.
+    }
   }
 
   private static MergedAnnotation<?> annotation(Method method) {

@@ -107,7 +107,7 @@ public final class TenureAutoConfiguration {
           beans,
           LockProvider.class,
           ProviderFallback.OUR_BEAN,
-          "tenure.bridge.shedlock",
+          ProviderFallback.BRIDGE_PROPERTY,
           old ->
               TenureLockProvider.bridge(
                   beans.getBean(Tenure.class),

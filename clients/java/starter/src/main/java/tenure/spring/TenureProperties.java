@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
+import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
@@ -65,6 +66,11 @@ public record TenureProperties(
       throw new IllegalArgumentException(
           "tenure.namespace is empty, and no access file names a namespace."
               + " Set it, or give it a default, as in ${VARIABLE:default}");
+    }
+    if ("".equals(accessFile) && endpoints == null) {
+      LogFactory.getLog("tenure")
+          .warn(
+              "tenure.access-file is empty, so the client uses the development server on localhost");
     }
     return client;
   }

@@ -1,8 +1,8 @@
 package tenure.spring;
 
 import java.time.Duration;
-import java.util.Comparator;
 import java.util.ConcurrentModificationException;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -44,6 +44,12 @@ final class ThreadLeases {
     var owner = new Owner(Thread.currentThread(), name);
     Hold hold = holds.get(owner);
     if (hold != null && !hold.expectsUnlock()) {
+      if (!hold.isOwnerTold) {
+        // A new lease would hide the loss from an outer section of this thread.
+        hold.isOwnerTold = true;
+        throw new CannotAcquireLockException(
+            "cannot re-enter " + name + ": its renewal has failed");
+      }
       end(owner, hold);
       hold = null;
     }
@@ -88,34 +94,35 @@ final class ThreadLeases {
    */
   void renew(String name, @Nullable Duration ttl, Runnable renewOld) {
     Assert.isTrue(ttl == null || ttl.toMillis() > 0, "the ttl must be at least 1 ms");
-    Hold hold = toRenew(name);
+    Hold own = holds.get(new Owner(Thread.currentThread(), name));
+    // Another thread cannot say which hold it means, if one was lost and a second has followed.
+    List<Hold> meant = own != null && !own.isOwnerTold ? List.of(own) : inUse(name);
+    Assert.state(!meant.isEmpty(), "cannot renew " + name + ": this replica does not hold it");
     boolean isRenewed = false;
     try {
-      Assert.state(
-          hold.renew(ttl == null ? hold.lease().ttl() : ttl),
-          "cannot renew " + name + ": its lease is lost, or the cluster has not responded in time");
+      for (Hold hold : meant) {
+        Assert.state(
+            hold.renew(ttl == null ? hold.lease().ttl() : ttl),
+            "cannot renew "
+                + name
+                + ": its lease is lost, the cluster has not responded in time, or the namespace allows no such ttl");
+      }
       renewOld.run();
       isRenewed = true;
     } finally {
       if (!isRenewed) {
-        hold.giveUp();
+        meant.forEach(Hold::giveUp);
+        if (own != null) {
+          own.isOwnerTold = true;
+        }
       }
     }
   }
 
-  /** Another thread may renew for a hold that was lost, so that one comes before its successor. */
-  private Hold toRenew(String name) {
-    Hold own = holds.get(new Owner(Thread.currentThread(), name));
-    if (own != null && own.expectsUnlock()) {
-      return own;
-    }
+  private List<Hold> inUse(String name) {
     return holds.values().stream()
         .filter(hold -> hold.lease().name().equals(name) && hold.expectsUnlock())
-        .min(Comparator.comparing(Hold::isHeld))
-        .orElseThrow(
-            () ->
-                new IllegalStateException(
-                    "cannot renew " + name + ": this replica does not hold it"));
+        .toList();
   }
 
   /** Returns false if this was the last unlock, and the lease was lost. */

@@ -40,18 +40,18 @@ class OutageTest {
   @Test
   void outageTimeoutEndsOnlyAWaitThroughAnOutage(TestServer server, Tenure other) {
     application()
-        .withPropertyValues("tenure.registry.outage-timeout=3s")
+        .withPropertyValues("tenure.registry.outage-timeout=5s")
         .run(
             context -> {
               Lock lock = obtain(context, "outage");
               try (var held = other.lock("outage")) {
                 FutureTask<Boolean> waiter = lockInThread(lock);
-                assertThatThrownBy(() -> waiter.get(5, TimeUnit.SECONDS))
+                assertThatThrownBy(() -> waiter.get(7, TimeUnit.SECONDS))
                     .isInstanceOf(TimeoutException.class);
                 server.stop();
                 assertThatThrownBy(() -> waiter.get(90, TimeUnit.SECONDS))
                     .hasCauseInstanceOf(CannotAcquireLockException.class)
-                    .hasMessageContaining("the outage timeout is 3000 ms");
+                    .hasMessageContaining("the outage timeout is 5000 ms");
                 assertThatThrownBy(lock::lock).hasMessageContaining("nothing was sent");
                 assertThat(health(context)).isEqualTo("UP");
                 assertThat(readiness(context)).isEqualTo("UP");

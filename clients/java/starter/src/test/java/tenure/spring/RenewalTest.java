@@ -13,6 +13,7 @@ import static tenure.spring.LockRegistryTest.obtain;
 
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
+import java.util.List;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -21,6 +22,7 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.context.ApplicationContext;
+import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.integration.support.locks.DistributedLock;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 import tenure.testing.TenureExtension;
@@ -71,6 +73,61 @@ class RenewalTest {
             });
   }
 
+  @Test
+  void ownerLearnsOfALossThatOnlyItsWatchdogWasTold(TestServer server) {
+    application()
+        .run(
+            context -> {
+              for (String name : List.of("owner-renews", "owner-locks")) {
+                Lock lock = obtain(context, name);
+                Runnable renew = () -> registry(context).renewLock(name);
+                assertThat(lock.tryLock()).isTrue();
+                server.lose(name);
+                onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
+                if (name.equals("owner-renews")) {
+                  assertThat(onOtherThread(() -> lock.tryLock(90, TimeUnit.SECONDS))).isTrue();
+                  assertThatIllegalStateException().isThrownBy(renew::run);
+                } else {
+                  assertThatThrownBy(lock::tryLock).isInstanceOf(CannotAcquireLockException.class);
+                }
+                assertThatThrownBy(lock::unlock)
+                    .isInstanceOf(ConcurrentModificationException.class);
+              }
+            });
+  }
+
+  /** The second thread's program steps down, so its lease must not be extended for ever. */
+  @Test
+  void failedRenewalEndsEachHoldThatItCouldMean(TestServer server) {
+    var second = Executors.newSingleThreadExecutor();
+    application()
+        .withPropertyValues("tenure.ttl=4s")
+        .run(
+            context -> {
+              Lock lock = obtain(context, "both-holds");
+              assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
+              server.lose("both-holds");
+              assertThat(second.submit(() -> lock.tryLock(90, TimeUnit.SECONDS)).get()).isTrue();
+              Runnable renew = () -> registry(context).renewLock("both-holds");
+              onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
+              until(() -> isFree("both-holds"));
+            });
+    second.shutdown();
+  }
+
+  @Test
+  void renewalBeyondTheLongestTtlFails() {
+    application()
+        .run(
+            context -> {
+              assertThat(obtain(context, "capped").tryLock()).isTrue();
+              assertThatIllegalStateException()
+                  .isThrownBy(() -> registry(context).renewLock("capped", Duration.ofDays(2)));
+              assertThatThrownBy(obtain(context, "capped")::unlock)
+                  .isInstanceOf(ConcurrentModificationException.class);
+            });
+  }
+
   /** Renews only while {@code isHeld}. */
   record OldRegistry(AtomicBoolean isHeld) implements RenewableLockRegistry<Lock> {
     @Override
@@ -118,9 +175,13 @@ class RenewalTest {
         .run(
             context -> {
               var lock = (DistributedLock) obtain(context, "long");
-              Duration ttl = Duration.ofSeconds(3);
-              onOtherThread(Executors.callable(() -> lock.lock(ttl)));
-              registry(context).renewLock("long", Duration.ofMinutes(1));
+              Duration ttl = Duration.ofSeconds(4);
+              Runnable take =
+                  () -> {
+                    lock.lock(ttl);
+                    registry(context).renewLock("long", Duration.ofMinutes(1));
+                  };
+              onOtherThread(Executors.callable(take));
               try (var shorter = server.builder().ttl(ttl).open();
                   var clock = shorter.lock("long-clock")) {
                 server.stop();

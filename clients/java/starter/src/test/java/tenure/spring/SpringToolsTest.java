@@ -1,6 +1,7 @@
 package tenure.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static tenure.spring.Applications.application;
 import static tenure.spring.Applications.health;
 import static tenure.spring.Applications.readiness;
@@ -100,6 +101,21 @@ class SpringToolsTest {
     assertThat(all.get(0).getParentObservation().getContextView()).isSameAs(all.get(1));
     assertThat(all.get(1).getLowCardinalityKeyValues())
         .contains(KeyValue.of("code.function", "report"));
+  }
+
+  @Test
+  void failingHandlerLeaksNoLease() {
+    var registry = ObservationRegistry.create();
+    // Adding to this list throws.
+    registry.observationConfig().observationHandler(new Recorder(List.of()));
+    application()
+        .withBean(ObservationRegistry.class, () -> registry)
+        .run(
+            context -> {
+              assertThatThrownBy(() -> context.getBean(Tenure.class).lock("handler"))
+                  .isInstanceOf(UnsupportedOperationException.class);
+              assertThat(Applications.isFree("handler")).isTrue();
+            });
   }
 
   @Test

@@ -22,10 +22,12 @@ import net.javacrumbs.shedlock.util.TrackingLockProviderWrapper;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
+import org.springframework.context.support.PropertySourcesPlaceholderConfigurer;
 import tenure.RefusedException;
 import tenure.Tenure;
 import tenure.testing.TenureExtension;
@@ -51,7 +53,7 @@ class WrappedProviderTest {
     }
   }
 
-  record User(LockProvider provider) {}
+  record User(LockProvider provider, List<LockProvider> all) {}
 
   @Test
   void applicationWrapsOurProvider(CapturedOutput log) {
@@ -118,10 +120,57 @@ class WrappedProviderTest {
         .run(
             context -> {
               OldStore old = context.getBean(OldStore.class);
-              assertThat(context.getBean(User.class).provider()).isSameAs(old);
+              assertThat(context.getBean(User.class).all()).containsExactly(old);
               context.getBean(Ticks.class).tick(() -> assertThat(Fencing.isHeld()).isFalse());
               assertThat(old.calls).containsExactly("lock", "unlock");
             });
+  }
+
+  @Test
+  void childContextUsesTheProviderOfItsParent() {
+    var old = new OldStore();
+    new ApplicationContextRunner()
+        .withBean(OldStore.class, () -> old)
+        .run(
+            parent ->
+                application()
+                    .withParent(parent)
+                    .withUserConfiguration(Ticks.class)
+                    .run(child -> child.getBean(Ticks.class).tick(() -> {})));
+    assertThat(old.calls).containsExactly("lock", "unlock");
+  }
+
+  record ExtensibleUser(ExtensibleLockProvider provider) {}
+
+  /** The old bean's declared type does not fit, and ours must not take its place. */
+  @Test
+  void nothingBypassesTheBridge() {
+    for (Class<?> user : List.of(ExtensibleUser.class, KeepAlive.class)) {
+      application()
+          .withUserConfiguration(user)
+          .withBean(
+              "old",
+              LockProvider.class,
+              () -> configuration -> Optional.empty(),
+              it -> it.setLazyInit(true))
+          .withPropertyValues("tenure.bridge.shedlock=true")
+          .run(
+              context ->
+                  assertThat(context).getFailure().hasMessageContaining("ExtensibleLockProvider"));
+    }
+  }
+
+  static class Disabled {
+    @SchedulerLock(name = "${unset}")
+    public void tick() {}
+  }
+
+  @Test
+  void unresolvedNameOfADisabledJobDoesNotFailTheStart() {
+    application()
+        .withBean(PropertySourcesPlaceholderConfigurer.class)
+        .withBean(Disabled.class)
+        .run(context -> assertThat(context).hasNotFailed());
   }
 
   @Test

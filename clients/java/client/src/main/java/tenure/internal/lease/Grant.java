@@ -54,7 +54,10 @@ public final class Grant {
   /** The hard limit, at which the belief ends even if the loop is late. */
   private volatile long limitAt = Clock.NEVER;
 
-  /** Done when the grant lasts as long as {@code limit} asks, or as the namespace allows. */
+  /**
+   * Done when the grant lasts as long as {@code limit} asks, or as the namespace allows. True in
+   * the first case.
+   */
   private final List<Promise<Boolean>> limitReached = new ArrayList<>();
 
   /** Whether something has changed since the extend in flight was sent. */
@@ -124,7 +127,12 @@ public final class Grant {
     long end = Clock.now() + duration;
     Promise<Boolean> reached = new Promise<>();
     session.post(reached, () -> applyRenewal(end, reached));
-    return reached.await(session.deadline(), ending) && !ending.isDone() && remaining() > 0;
+    try {
+      boolean isCovered = reached.await(session.deadline(), ending) && reached.join();
+      return isCovered && !ending.isDone() && remaining() > 0;
+    } catch (Failure closed) {
+      return false;
+    }
   }
 
   /** Stops the extends, so that the grant expires. The belief lasts until then. */
@@ -224,7 +232,8 @@ public final class Grant {
     if (needsAnotherExtend || (limit != null && limit.canGrow(Clock.now()))) {
       extendNow();
     } else {
-      limitReached.forEach(reached -> reached.complete(true));
+      boolean isCovered = limit == null || limit.isCovered(Clock.now());
+      limitReached.forEach(reached -> reached.complete(isCovered));
       limitReached.clear();
     }
   }

@@ -42,6 +42,11 @@ final class Limit {
     return nextTtl(now) > accepted;
   }
 
+  /** Whether the namespace allows a ttl that lasts until the end. */
+  boolean isCovered(long now) {
+    return end - now <= accepted;
+  }
+
   void accept(long ttl) {
     accepted = Math.max(accepted, ttl);
   }

@@ -15,9 +15,10 @@ public final class Rejections {
   private volatile @Nullable Failure ofClient;
   private volatile @Nullable RefusedName ofName;
 
-  /** The credentials of the latest link, and whether they were allowed to ask for a lease. */
+  /** The credentials of the latest link. */
   private @Nullable Access access;
 
+  /** Whether the cluster has ever accepted a name. */
   private boolean hasSucceeded;
 
   /** The last rejection of the client, or else of a name. Thread-safe. */
@@ -38,7 +39,6 @@ public final class Rejections {
     ofClient = null;
     if (access != null && !access.sameCredentials(accepted)) {
       ofName = null;
-      hasSucceeded = false;
     }
     access = accepted;
   }
