@@ -25,6 +25,7 @@ def test_forgotten_prefix_is_unready_before_the_first_tick(
     shop = Shop(stack, boot)
     replica = shop.start("a", "shop.ticks=-", prefix="")
     replica.wait_for_problem(READINESS, "shedlock/tick")
+    assert "tenure.prefix" in replica.problems(READINESS)
     assert not replica.problems(LIVENESS)
 
 

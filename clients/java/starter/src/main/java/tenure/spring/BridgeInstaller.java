@@ -80,7 +80,7 @@ final class BridgeInstaller<T> implements BeanPostProcessor, SmartInitializingSi
     // If one bean hid another, their two bridges would compete for each lease.
     Assert.state(
         old.size() == 1,
-        "%s needs exactly one %s bean for the old store, but found %s. Remove it after the move"
+        "%s needs exactly one %s bean for the old store, but found %s. Remove the property after the move"
             .formatted(property, type.getSimpleName(), old));
     Assert.state(
         bridged.contains(old.get(0)),

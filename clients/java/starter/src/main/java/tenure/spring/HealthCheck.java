@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.Optional;
 import tenure.Health;
 import tenure.OtherClusterException;
+import tenure.RefusedException;
 import tenure.Tenure;
 
 /** The health components, for both versions of Boot. An outage leaves both of them UP. */
@@ -42,7 +43,14 @@ record HealthCheck(Tenure client, AnnotatedTasks tasks, OpenLocks locks) {
     return client
         .rejection()
         .filter(rejection -> (rejection instanceof OtherClusterException) == needsRestart)
-        .map(RuntimeException::getMessage);
+        .map(HealthCheck::describe);
+  }
+
+  private static String describe(RuntimeException rejection) {
+    boolean isName =
+        rejection instanceof RefusedException refusal && refusal.code().equals("forbidden");
+    return rejection.getMessage()
+        + (isName ? ". Check tenure.prefix, which ends with a slash" : "");
   }
 
   private static String status(List<String> problems) {

@@ -67,10 +67,10 @@ public record TenureProperties(
           "tenure.namespace is empty, and no access file names a namespace."
               + " Set it, or give it a default, as in ${VARIABLE:default}");
     }
-    if ("".equals(accessFile) && endpoints == null) {
+    if (endpoints == null && !StringUtils.hasLength(accessFile)) {
       LogFactory.getLog("tenure")
           .warn(
-              "tenure.access-file is empty, so the client uses the development server on localhost");
+              "neither tenure.access-file nor tenure.endpoints is set, so the client uses the development server on localhost");
     }
     return client;
   }

@@ -34,12 +34,18 @@ final class UnknownProperties {
       List<ConfigurationPropertyName> unknown =
           unbound.getUnboundProperties().stream()
               .filter(property -> !isKnown(property))
+              .filter(property -> !isEmpty(property, environment))
               .map(ConfigurationProperty::getName)
               .toList();
       if (!unknown.isEmpty()) {
         throw new IllegalArgumentException("unknown properties: " + unknown);
       }
     }
+  }
+
+  /** Boot does not bind an empty duration, and so reports it as unknown. */
+  private static boolean isEmpty(ConfigurationProperty property, Environment environment) {
+    return environment.resolvePlaceholders(String.valueOf(property.getValue())).isEmpty();
   }
 
   private static boolean isKnown(ConfigurationProperty property) {

@@ -62,7 +62,7 @@ class PropertiesTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"access-file", "token", "token-file", "ca", "holder"})
+  @CsvSource({"access-file", "token", "token-file", "ca", "holder", "ttl", "request-timeout"})
   void emptyValueIsUnset(String property) {
     application()
         .withPropertyValues("tenure." + property + "=${UNSET_VARIABLE:}")

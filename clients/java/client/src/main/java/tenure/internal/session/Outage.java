@@ -47,7 +47,9 @@ record Outage(Map<Endpoint, IOException> causes) {
     if (complete != null || causes.values().stream().noneMatch(Outage::isRejection)) {
       return complete;
     }
-    return new Failure(Failure.Kind.UNAVAILABLE, "no endpoint accepts this client: " + list());
+    String remedy = "; correct the endpoints or the token. After a restore, restart the program";
+    return new Failure(
+        Failure.Kind.UNAVAILABLE, "no endpoint accepts this client: " + list() + remedy);
   }
 
   String describe() {
