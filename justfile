@@ -16,7 +16,7 @@ fix:
 
 # Builds an archive with the stripped binary, man pages and completions, in target/dist.
 dist:
-    ./dist
+    deploy/archive
 
 # Compiles every platform, and packs the release in target/dist/VERSION. See docs/internals/releasing.md.
 release version address="":
