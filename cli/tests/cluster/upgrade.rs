@@ -1,7 +1,7 @@
-//! Upgrades a loaded cluster from an earlier release or format version. `tests/released/upgrade`
-//! builds those programs, and passes them with their format versions, as in
-//! `TENURE_PREVIOUS=1=PATH:3=PATH`. Without that variable, the test upgrades from the current
-//! program, which amounts to rolling restarts.
+//! Upgrades a loaded cluster from an earlier release. `tests/released/upgrade` builds those
+//! programs, and passes them with their format versions, as in `TENURE_PREVIOUS=1=PATH:3=PATH`.
+//! Without that variable, the test upgrades from the current program, which amounts to rolling
+//! restarts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
