@@ -1,7 +1,6 @@
 """The downloads and builds that the tests need, and the markers that ask for them."""
 
 import os
-import platform
 import shutil
 import sys
 import tomllib
@@ -15,68 +14,36 @@ from .support import CACHE, HERE, released
 #: A reserved domain. With the ending .git, `go get` asks git instead of a web server.
 ADDRESS = "git.example.org/team/tenure.git"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-NPM_TOOLS = CACHE / "npm"
-
-
-def pack(name: str, *programs: str) -> str:
-    """Makes a trial release, and returns its folder."""
-    # Some tests build another package, with the same settings.
-    os.environ.update(COMPRESSION="1", PROJECT_ADDRESS=ADDRESS)
-    variables = {"OUT": str(CACHE / name), "PYTHONPATH": ""}
-    return run(ROOT / "deploy/release", VERSION, ADDRESS, *programs, env=variables).strip()
 
 
 def build_release() -> None:
-    os.environ["RELEASE_FOLDER"] = pack("release", TENURE_BIN)
+    # Some tests build another package, with the same settings.
+    os.environ.update(COMPRESSION="1", PROJECT_ADDRESS=ADDRESS)
+    variables = {"OUT": str(CACHE / "release"), "PYTHONPATH": ""}
+    folder = run(ROOT / "deploy/release", VERSION, ADDRESS, TENURE_BIN, env=variables)
+    os.environ["RELEASE_FOLDER"] = folder.strip()
     wheel = CACHE / "wheel"
     shutil.rmtree(wheel, ignore_errors=True)
     run(sys.executable, "-m", "pip", "install", "--target", wheel, released("tenure-*.whl"))
 
 
-def build_all_platforms() -> None:
-    # The caller may name a real release.
-    if os.environ.get("ALL_PLATFORMS_FOLDER"):
-        return
-    run(ROOT / "deploy/prerequisites")
-    compiler = ROOT / "deploy/compile"
-    programs = [run(compiler, it, "dev").strip() for it in run(compiler, "--list").split()]
-    os.environ["ALL_PLATFORMS_FOLDER"] = pack("all-platforms", *programs)
-
-
 def build_debian_root() -> None:
-    """The root has this machine's Debian release, because the binary needs this machine's glibc."""
-    if (CACHE / "debian").exists():
-        return
-    draft = CACHE / "debian.new"
-    shutil.rmtree(draft, ignore_errors=True)
-    draft.mkdir(parents=True)
-    codename = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    flags = ("--variant=minbase", "--include=systemd,logrotate")
-    run("unshare", "--mount", "debootstrap", *flags, codename, draft)
-    draft.rename(CACHE / "debian")
+    run(HERE / "debian-root", CACHE / "debian")
 
 
 def build_tools_root() -> None:
-    build_debian_root()
     packages = ("docker.io", "docker-compose", "npm", "pipx")
-    run(HERE / "tools-root", CACHE / "debian", CACHE / "tools", *packages)
+    run(HERE / "debian-root", CACHE / "tools", *packages)
 
 
 def build_ansible_root() -> None:
-    build_debian_root()
     packages = ("ansible-core", "openssh-server", "python3-apt", "sudo", "xz-utils")
-    run(HERE / "tools-root", CACHE / "debian", CACHE / "ansible", *packages)
+    run(HERE / "debian-root", CACHE / "ansible", *packages)
 
 
 def install_go() -> None:
     folder = run(ROOT / "clients/go/run", "toolchain").strip()
     os.environ["PATH"] = f"{folder}:{os.environ['PATH']}"
-
-
-def install_npm_tools() -> None:
-    flags = ("--ignore-scripts", "--no-audit", "--prefer-offline")
-    packages = ("verdaccio@6.1.6", "pnpm@9.15.9", "@yarnpkg/cli-dist@4.19.0")
-    run("npm", "install", *flags, "--prefix", NPM_TOOLS, *packages)
 
 
 def install_kubectl() -> None:
@@ -101,10 +68,9 @@ def install_from_conda(folder: Path, packages: str) -> None:
 #: In namespaces of their own, the tests can use the default ports, and can leave no process behind.
 ISOLATED = [pytest.mark.slow, pytest.mark.namespaces]
 WITH_RELEASE = [*ISOLATED, pytest.mark.prepare(call=build_release)]
-WITH_ALL_PLATFORMS = [*ISOLATED, pytest.mark.prepare(call=build_all_platforms)]
 #: These tests keep the network. Their servers have a machine of their own, or a free port.
 WITH_REGISTRIES = [
-    pytest.mark.exclusive,
+    pytest.mark.slow,
     pytest.mark.namespaces(network=False),
     pytest.mark.prepare(call=build_release),
 ]

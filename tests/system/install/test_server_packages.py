@@ -44,9 +44,11 @@ class FirstLease(CleanRoot):
         self.assertLess(seconds, FIRST_LEASE_SECONDS)
         self.user(f"{tenure} check db/primary {token}")
 
+    @pytest.mark.exclusive
     def test_wheel(self) -> None:
         self.measure("the wheel", "pipx run --spec ./tenure_server-*.whl tenure")
 
+    @pytest.mark.exclusive
     def test_npm_package(self) -> None:
         self.measure("the npm package", "npx --yes --package ./tenure-server-*.tgz tenure")
 

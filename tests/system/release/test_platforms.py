@@ -9,11 +9,11 @@ import zipfile
 
 import rig
 
-from .container import Image
-from .prepare import VERSION, WITH_ALL_PLATFORMS
-from .support import Case, released_for_all, run
+from ..install.container import Image
+from ..install.prepare import ISOLATED, VERSION
+from ..install.support import Case, released_for_all, run
 
-pytestmark = WITH_ALL_PLATFORMS
+pytestmark = ISOLATED
 
 #: Debian's names of the architectures, with those of readelf.
 MACHINES = {"amd64": "X86-64", "arm64": "AArch64"}

@@ -6,12 +6,22 @@ import signal
 from pathlib import Path
 
 import pytest
+import rig
 from rig import Process, reserve_address, start_server
 
-from .prepare import NPM_TOOLS, VERSION, WITH_ALL_PLATFORMS, install_npm_tools
-from .support import HOST, Case, Shell, released_for_all, run
+from ..install.prepare import ISOLATED, VERSION
+from ..install.support import CACHE, HOST, Case, Shell, released_for_all, run
 
-pytestmark = [*WITH_ALL_PLATFORMS, pytest.mark.prepare(call=install_npm_tools)]
+NPM_TOOLS = CACHE / "npm"
+
+
+def install_npm_tools() -> None:
+    flags = ("--ignore-scripts", "--no-audit", "--prefer-offline")
+    packages = ("verdaccio@6.1.6", "pnpm@9.15.9", "@yarnpkg/cli-dist@4.19.0")
+    rig.run("npm", "install", *flags, "--prefix", NPM_TOOLS, *packages)
+
+
+pytestmark = [*ISOLATED, pytest.mark.prepare(call=install_npm_tools)]
 
 #: The os, cpu and libc of npm, with the platforms that it must install.
 SYSTEMS = {

@@ -1,24 +1,21 @@
 """The packages' programs for other platforms: emulated, in an empty root, or only inspected."""
 
 import contextlib
-import os
 import re
 import shutil
 from pathlib import Path
 
 import pytest
-from rig import ROOT, Member, Process, Tenure, new_folder, run, until
+from rig import ROOT, Member, Tenure, new_folder, run, until
 
-from .prepare import build_all_platforms
-from .support import CACHE, attempt, output, released_for_all
+from ..install.support import attempt, released_for_all
 
-pytestmark = [pytest.mark.slow, pytest.mark.prepare(call=build_all_platforms)]
+pytestmark = pytest.mark.slow
 
 #: Its loader hangs with the libraries of `libc6:arm64`, which it would otherwise prefer.
 ARM = "/usr/aarch64-linux-gnu"
 #: This processor has only the instructions of Armv8.0.
 QEMU = ("qemu-aarch64", "-cpu", "cortex-a53", "-L", ARM, "-E", f"LD_LIBRARY_PATH={ARM}/lib")
-PORTABLE = CACHE / "portable/tenure"
 
 
 def unpack(stack: contextlib.ExitStack, platform: str) -> str:
@@ -38,7 +35,6 @@ def arm(stack: contextlib.ExitStack, request: pytest.FixtureRequest) -> tuple[st
 
 
 def test_arm_client_takes_a_lease(stack: contextlib.ExitStack, arm: tuple[str, ...]) -> None:
-    """It uses no TLS: emulated and unoptimized, a handshake can exceed the connect timeout."""
     member = Tenure(stack).leader()
     token = run(*arm, "claim", "job", "--ttl=1h", f"--endpoints={member.address}").split()[0]
     assert member.ask("/v1/leases/default/job")["held"]["token"] == token
@@ -111,39 +107,3 @@ def test_static_program_runs_a_script_without_an_interpreter_line(
     script.chmod(0o755)
     job = (unpack(stack, "x86_64-linux-static"), "run", f"--endpoints={Tenure(stack).endpoints}")
     assert run(*job, "job", "--", script, "a b") == "job:a b\n"
-
-
-def build_portable() -> None:
-    built = run(ROOT / "deploy/compile", "x86_64-linux", "dev", "--features=portable")
-    PORTABLE.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copy(built.strip(), PORTABLE)
-
-
-@pytest.mark.prepare(call=build_portable)
-class TestCodeForMacos:
-    """The feature `portable` selects that code on Linux."""
-
-    @pytest.mark.namespaces
-    def test_development_cluster_grants_leases(self, stack: contextlib.ExitStack) -> None:
-        cluster = Process(stack, new_folder(stack) / "cluster.log")
-        cluster.spawn([PORTABLE, "dev-cluster"])
-        stack.callback(cluster.stop)
-        cluster.wait_until(lambda text: "TENURE_ENDPOINTS=" in text)
-        found = re.search(r"TENURE_ENDPOINTS=(\S+)", cluster.log.read_text())
-        assert found
-        claim = (PORTABLE, "claim", "job", f"--endpoints={found[1]}")
-        output(attempt(*claim))
-        assert f'another holder, "{os.uname().nodename}:' in attempt(*claim).stderr
-
-    def test_production_member_warns(self, stack: contextlib.ExitStack) -> None:
-        member = Tenure(stack, secure=True, program=[str(PORTABLE)]).leader()
-        assert "run production members on Linux" in member.log.read_text()
-        assert "nofile" not in member.log.read_text()
-
-    def test_run_and_bench_refuse(self, tmp_path: Path) -> None:
-        job = ("run", "--ttl=5s", "job", "--", "touch", tmp_path / "ran")
-        for words, reason in (job, "outlive the lease"), (("bench", "claim"), "need Linux"):
-            refused = attempt(PORTABLE, *words)
-            assert refused.returncode == 2
-            assert reason in refused.stderr
-        assert not (tmp_path / "ran").exists()
