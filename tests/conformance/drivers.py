@@ -72,11 +72,10 @@ DRIVERS = [
     Driver("python-sync", [*PYTHON, "--sync"], marks=[pytest.mark.slow]),
     Driver("go", [f"{ROOT}/target/go/bin/driver"], ["fork", "libc-boot-clock", "libc-wall-clock"]),
     Driver("node", ["node", f"{ROOT}/clients/node/build/driver.js"], ["fork", "libc-boot-clock"]),
-    *(
-        Driver(name, java.command, JAVA_LACKS, [pytest.mark.slow])
-        for name, java in JAVA_DRIVERS.items()
-    ),
+    Driver("java", JAVA_DRIVERS["java"].command, JAVA_LACKS, [pytest.mark.slow]),
 ]
+#: It has virtual threads, and runs only the tests of load and the contract's tests of locks.
+JDK_25 = Driver("java-jdk25", JAVA_DRIVERS["java-jdk25"].command, JAVA_LACKS)
 #: For the rules, these replace python-sync. Each forces its plain locks onto one path.
 SYNC_PATHS = [
     Driver(name, ["env", f"DRIVER_PATH={path}", *PYTHON, "--sync"])

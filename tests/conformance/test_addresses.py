@@ -28,8 +28,8 @@ ADDRESSES = ["127.0.0.4", "127.0.0.5", "127.0.0.6"]
 CASES = [
     ("silent", 3, 15_000),
     ("leaderless", 0, 15_000),
-    pytest.param("behind-a-balancer", 3, 15_000, marks=pytest.mark.exclusive),
-    pytest.param("frozen-leader", 3, 15_000, marks=pytest.mark.exclusive),
+    pytest.param("behind-a-balancer", 3, 15_000, marks=pytest.mark.slow),
+    pytest.param("frozen-leader", 3, 15_000, marks=pytest.mark.slow),
     *(
         pytest.param(fault, retired, 5_000, marks=pytest.mark.exclusive)
         for fault in ("refusing", "silent", "leaderless", "draining")

@@ -22,9 +22,10 @@ from rig.overlap import Loop
 
 from .case import Case, start_case
 from .client import Client, Request, success
-from .drivers import DRIVERS, Driver, needs_preload
+from .drivers import DRIVERS, JDK_25, Driver, needs_preload
 from .servers import Server
 
+CLIENTS = [*DRIVERS, JDK_25]
 #: The clients' default.
 TTL_MS = 15_000
 #: The held lease must be extended several times during a burst.
@@ -60,7 +61,7 @@ pytestmark = [
     # There, the kernel counts only this test's connections.
     pytest.mark.namespaces,
 ]
-each_driver = pytest.mark.parametrize("driver", [case_of(driver) for driver in DRIVERS])
+each_driver = pytest.mark.parametrize("driver", [case_of(driver) for driver in CLIENTS])
 
 
 def accepted_connections() -> int:
@@ -143,7 +144,7 @@ def test_burst_of_locks(driver: Driver, loop: Loop, figures: list[str]) -> None:
     loop.run(test())
 
 
-@pytest.mark.parametrize("driver", [it.case() for it in DRIVERS if it.name in COLD_LOCKS])
+@pytest.mark.parametrize("driver", [it.case() for it in CLIENTS if it.name in COLD_LOCKS])
 def test_burst_in_a_cold_jvm(driver: Driver, loop: Loop, figures: list[str]) -> None:
     """The JVM has its defaults, and the burst does not wait for the first connection."""
     java, *arguments = JAVA_DRIVERS[driver.name].plain_command

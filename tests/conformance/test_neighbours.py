@@ -17,9 +17,7 @@ from .drivers import DRIVERS, Driver
 from .neighbour import APP, Neighbour
 from .servers import POLL_SECONDS, Api
 
-#: All of them run in each test, which must not need a second JDK.
-CLIENTS = [driver for driver in DRIVERS if driver.name != "java-jdk25"]
-pytestmark = [pytest.mark.slow, *(mark for driver in CLIENTS for mark in driver.prerequisites)]
+pytestmark = [pytest.mark.slow, *(mark for driver in DRIVERS for mark in driver.prerequisites)]
 
 #: Go's and Node's connections are then idle for longer than a full member allows every client.
 TTL_MS = 45_000
@@ -110,7 +108,7 @@ async def run_beside(tenure: Tenure, fault: str) -> None:
         asyncio.TaskGroup() as tasks,
     ):
         services = []
-        for driver in CLIENTS:
+        for driver in DRIVERS:
             service = Service(tenure, driver)
             services.append(tasks.create_task(service.run(is_full, starting)))
             await service.leads.wait()

@@ -21,7 +21,7 @@ async def start_callbacks(trial: Trial, client: Caller, linger_ms: int) -> dict[
 
 
 # A close of `tenure.sync` or in Java waits for the lock of another thread without cancelling it.
-@row("close", except_for=["rust", "python-sync", "java", "java-jdk25"])
+@row("close", except_for=["rust", "python-sync", "java"])
 async def close_cancels_a_callback_and_releases_after_it(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
     calls = await start_callbacks(trial, client, LINGER_MS)

@@ -13,7 +13,7 @@ from .counter import Counter
 from .fleet import Fleet
 from .jobs import JOBS, LostUpdate, Overlap, Trial
 
-pytestmark = [pytest.mark.exclusive, pytest.mark.workers(9)]
+pytestmark = [pytest.mark.slow, pytest.mark.workers(9)]
 
 BINARIES = Path(TENURE_BIN).parent
 #: The command of each language. `{}` stands for the job.

@@ -1,4 +1,4 @@
-"""Runs each worker of the benchmark briefly. No test requires a speed."""
+"""Runs each worker of the benchmark briefly."""
 
 import contextlib
 import sys
@@ -12,7 +12,7 @@ from .rounds import CASES, Load
 from .servers import SYSTEMS, Placement, Servers, start_tenure
 from .workers import HERE, LANGUAGES
 
-pytestmark = pytest.mark.exclusive
+pytestmark = pytest.mark.slow
 
 SECONDS = 0.5
 PREPARE = {name: pytest.mark.prepare(call=each.prepare) for name, each in LANGUAGES.items()}
@@ -20,6 +20,7 @@ ALL = [pytest.param(name, marks=mark) for name, mark in PREPARE.items()]
 LIBRARIES = [each for each in ALL if each.values != ("command",)]
 
 
+@pytest.mark.exclusive  # Ticks add entries, so the cycles need a certain rate.
 @pytest.mark.parametrize(
     ("language", "case"),
     [
@@ -37,7 +38,6 @@ def test_cycle_takes_two_entries(stack: contextlib.ExitStack, language: str, cas
         result = load.run_round(SECONDS)
         cycles += result.count()
         entries += result.entries
-    # The margin is for ticks.
     assert entries / cycles == pytest.approx(2, abs=0.25)
 
 

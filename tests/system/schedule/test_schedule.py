@@ -16,7 +16,7 @@ from .planted import BUGS, DAILY, Bug
 from .schedule import Journal, Schedule
 
 # The namespaces also remove the shared memory that libfaketime leaves in a killed process.
-pytestmark = [pytest.mark.exclusive, pytest.mark.namespaces, pytest.mark.workers(3)]
+pytestmark = [pytest.mark.slow, pytest.mark.namespaces, pytest.mark.workers(3)]
 
 
 def play(
