@@ -104,12 +104,14 @@ class FastApiTest(RecipeTest):
         self.environment["PYTHONPATH"] += f":{ROOT}/examples/python"
         replicas = [self.start(UVICORN.replace("fastapi_app", "scheduled")) for _ in range(2)]
         self.until("uvicorn", lambda: all("running on" in one.log() for one in replicas))
-        until("two runs", lambda: self.stdout().count("\n") >= 2, seconds=120)
+        until("the first run", self.stdout)
+        key = self.tenure.members[0].ask("/v1/jobs/run", {"name": "billing/report"})["key"]
+        until("the requested run", lambda: f"runs {key}," in self.stdout())
         for replica in replicas:
             replica.process.terminate()
             self.assertEqual(replica.exit_code(), -signal.SIGTERM)
             self.assertIn("Application shutdown complete", replica.log())
         self.assertNotIn("Traceback", self.logs())
         runs = self.stdout().splitlines()
-        self.assertEqual(runs, sorted(set(runs)))
+        self.assertCountEqual(runs, set(runs))
         self.assertRegex(runs[0], r"^runs (\S+)T(\S+), scheduled at \1 \2:00\+00:00$")

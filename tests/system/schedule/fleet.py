@@ -1,19 +1,21 @@
-"""Schedulers of several programs that share one job, which is due each minute of the real clock."""
+"""Schedulers of several programs that share one job."""
 
 import contextlib
 import signal
+import time
 
 from rig import Process, until
 
 from .cluster import Cluster
+from .fast_forward import DAY, key_of
 from .judge import Run
 from .programs import Programs
 from .schedule import JOB, Journal
 
 NAME = "minutely"
 CRON = "* * * * *"
-#: In the journal, a run's number is its pid, and its own clock says which occurrence is due.
-WORK = ["sh", "-c", 'exec env JOB_CALLER=$$ JOB_DUE=$(date -u +%FT%R) TENURE_TOKEN= "$@"', "sh"]
+#: In the journal, a run's number is its pid, and by default its own clock says what is due.
+WORK = 'exec env JOB_CALLER=$$ JOB_DUE=${JOB_DUE:-$(date -u +%FT%R)} TENURE_TOKEN= "$@"'
 
 
 class Fleet:
@@ -25,17 +27,30 @@ class Fleet:
         self.replicas = {name: Process(stack, folder / f"{name}.log") for name in programs}
         #: The time limit of the replicas that start from now on.
         self.max_seconds = 60
+        self.name = NAME
+        self._cron = CRON
         self._cluster = cluster
         self._programs = programs
         self._variables = {"TENURE_ENDPOINTS": cluster.endpoints, "JOB_FOLDER": str(folder)}
         #: How many runs `next_run` has returned.
         self._seen = 0
 
+    def make_due(self, name: str) -> str:
+        """Replaces the job of each minute by a daily one that is due now. Returns the key."""
+        now = time.time()
+        self.name = name
+        self._cron = time.strftime("%M %H * * *", time.gmtime(now))
+        self._variables["JOB_DUE"] = key_of(now)
+        job = {"name": name, "cron": self._cron, "zone": "UTC", "now_ms": int((now - DAY) * 1_000)}
+        member = self._cluster.members[0]
+        until("the registration", lambda: member.http("POST", "/v1/jobs/register", job)[0] == 204)
+        return key_of(now)
+
     def start(self, *names: str) -> None:
-        arguments = [NAME, CRON, "UTC", str(self.max_seconds), *WORK, *JOB]
+        arguments = [self.name, self._cron, "UTC", str(self.max_seconds), "sh", "-c", WORK, "sh"]
         for name in names:
             variables = self._variables | {"TENURE_HOLDER": name}
-            self.replicas[name].spawn([*self._programs[name], *arguments], variables)
+            self.replicas[name].spawn([*self._programs[name], *arguments, *JOB], variables)
 
     def stop(self, *names: str) -> None:
         for name in names:
@@ -51,5 +66,5 @@ class Fleet:
     def next_contested_run(self) -> Run:
         """The next run, once all other replicas wait for it."""
         job = self.next_run()
-        until("the waiters", lambda: self._cluster.waiters(NAME) == len(self.replicas) - 1)
+        until("the waiters", lambda: self._cluster.waiters(self.name) == len(self.replicas) - 1)
         return job

@@ -2,11 +2,11 @@
 # promise:one-run
 
 import contextlib
+import itertools
 import os
 import signal
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -19,16 +19,19 @@ from .fast_forward import key_of
 from .fleet import CRON, NAME, Fleet
 from .judge import Run, check_completeness
 from .nightly import wait_for_clock
-from .programs import PACED, PROGRAMS
+from .programs import PROGRAMS
 from .schedule import FAILURE, SUCCESS
 
 MAX_SECONDS = 5
-UNPACED = [name for name in PROGRAMS if name not in PACED]
 
 pytestmark = [*BUILDS["go"], *BUILDS["node"]]
 
 
 class FaultyFleet(Fleet):
+    def wait_for_standby(self) -> None:
+        # The time limit may end the first run before the standby has queued.
+        until("the standby", lambda: self._cluster.waiters(self.name) or self.journal.runs()[1:])
+
     def crash(self, job: Run) -> None:
         self.replicas[job.holder].kill()
         with contextlib.suppress(ProcessLookupError):  # The command's guardian may be faster.
@@ -44,89 +47,48 @@ class FaultyFleet(Fleet):
     def fail(self, job: Run) -> None:
         self.journal.order(job.caller, FAILURE)
 
-    def strike_each(self, fault: Callable[[Run], None], names: list[str]) -> None:
-        """These replicas start. Each in turn takes over the occurrence, and suffers the fault."""
-        self.start(*names)
-        holders = []
-        for _ in names:
-            job = self.next_run()
-            holders.append(job.holder)
-            fault(job)
-        assert sorted(holders) == sorted(names)
 
-    def catch_up(self, name: str) -> None:
-        """A new process of this program runs the open occurrence, succeeds, and stops."""
-        self.start(name)
-        job = self.next_run()
-        assert job.holder == name
-        self.journal.order(job.caller, SUCCESS)
-        self._cluster.wait_for_end(NAME, job)
-        self.stop(name)
-
-
-def next_minute() -> float:
-    """Waits until replicas have enough time to start before the next occurrence, and returns that."""
-    until("enough time to start", lambda: time.time() % 60 < 50)
-    return (time.time() // 60 + 1) * 60
-
-
-def check_occurrences(
-    cluster: Cluster, fleet: Fleet, first: float, states: list[list[str]]
-) -> None:
-    """`states` has those of each occurrence's attempts."""
-    keys = [key_of(first + 60 * number) for number in range(len(states))]
-    check_completeness(fleet.journal.runs(), keys, at_most_once=False)
-    reported = [(it["occurrence"], it["state"]) for it in reversed(cluster.job(NAME)["attempts"])]
-    assert reported == [(key, state) for key, row in zip(keys, states) for state in row]
+def check_occurrence(cluster: Cluster, fleet: Fleet, key: str, states: list[str]) -> None:
+    check_completeness(fleet.journal.runs(), [key], at_most_once=False)
+    attempts = reversed(cluster.job(fleet.name)["attempts"])
+    assert [(it["occurrence"], it["state"]) for it in attempts] == [(key, it) for it in states]
 
 
 @overlap()
-@pytest.mark.exclusive
+@pytest.mark.slow
 @pytest.mark.namespaces
 @pytest.mark.parametrize(
-    ("fault", "state", "successor"), [("crash", "lost", "rust"), ("deploy", "terminated", "go")]
+    ("fault", "state"),
+    [
+        ("crash", "lost"),
+        ("deploy", "terminated"),
+        ("fail", "failed"),
+        pytest.param("hang", "timed_out", marks=pytest.mark.exclusive),
+    ],
 )
-def test_each_replica_takes_over_after_an_interruption(
-    fault: str, state: str, successor: str
-) -> None:
-    names = list(PROGRAMS)
-    # After three crashes, the delay would outlast the minute.
-    groups = [names[:2], names[2:4], names[4:]] if fault == "crash" else [names]
-    with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack)
-        fleet = FaultyFleet(stack, cluster, PROGRAMS)
-        first = next_minute()
-        for group in groups:
-            fleet.strike_each(getattr(fleet, fault), group)
-            fleet.catch_up(successor)
-        check_occurrences(
-            cluster, fleet, first, [[state] * len(it) + ["succeeded"] for it in groups]
-        )
-
-
-@overlap()
-@pytest.mark.exclusive
-@pytest.mark.namespaces
-@pytest.mark.parametrize(
-    ("fault", "state", "successor"), [("hang", "timed_out", "node"), ("fail", "failed", "python")]
-)
-def test_each_replica_takes_over_after_a_failure(fault: str, state: str, successor: str) -> None:
-    # The paced replicas have an occurrence of their own, because the others would use up their
-    # attempts. Those others start before their occurrence, so that failures do not delay them.
-    occurrences = [[[name] for name in PACED], [UNPACED]]
-    with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack)
-        fleet = FaultyFleet(stack, cluster, PROGRAMS)
-        fleet.max_seconds = MAX_SECONDS
-        first = next_minute()
-        for groups in occurrences:
-            for group in groups:
-                fleet.strike_each(getattr(fleet, fault), group)
-                cluster.wait_for_end(NAME, fleet.journal.runs()[-1])
-                fleet.stop(*group)
-            fleet.catch_up(successor)
-        states = [[state] * len(it) + ["succeeded"] for it in (PACED, UNPACED)]
-        check_occurrences(cluster, fleet, first, states)
+def test_each_replica_takes_over_after_a_fault(fault: str, state: str) -> None:
+    # Two paced replicas would race for the retry, so none follows another.
+    ring = ["command", "rust", "python", "go", "node", "command"]
+    assert set(ring) == PROGRAMS.keys()
+    with contextlib.ExitStack() as servers:
+        cluster = Cluster(servers)
+        for victim, standby in itertools.pairwise(ring):
+            with contextlib.ExitStack() as stack:
+                fleet = FaultyFleet(stack, cluster, PROGRAMS)
+                key = fleet.make_due(victim)
+                fleet.max_seconds = MAX_SECONDS if fault == "hang" else 600
+                fleet.start(victim)
+                job = fleet.next_run()
+                fleet.max_seconds = 600
+                fleet.start(standby)
+                fleet.wait_for_standby()
+                getattr(fleet, fault)(job)
+                job = fleet.next_run()
+                assert job.holder == standby
+                fleet.journal.order(job.caller, SUCCESS)
+                cluster.wait_for_end(victim, job)
+                fleet.stop(standby)
+                check_occurrence(cluster, fleet, key, [state, "succeeded"])
 
 
 @overlap()
@@ -136,7 +98,8 @@ def test_replicas_outlast_an_outage_at_the_scheduled_time() -> None:
     with contextlib.ExitStack() as stack:
         cluster = Cluster(stack)
         fleet = Fleet(stack, cluster, PROGRAMS)
-        minute = next_minute()
+        until("enough time to start", lambda: time.time() % 60 < 50)
+        minute = (time.time() // 60 + 1) * 60
         fleet.start(*PROGRAMS)
         wait_for_clock(minute - 3)
         cluster.kill()
@@ -146,7 +109,7 @@ def test_replicas_outlast_an_outage_at_the_scheduled_time() -> None:
         fleet.journal.order(fleet.next_contested_run().caller, SUCCESS)
         wait_for_clock(time.time() + 10)
         fleet.stop(*PROGRAMS)
-        check_occurrences(cluster, fleet, minute, [["succeeded"]])
+        check_occurrence(cluster, fleet, key_of(minute), ["succeeded"])
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
