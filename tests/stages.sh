@@ -175,6 +175,7 @@ lints() {
   git ls-files -z '*.py' | xargs -0 target/venv/bin/ruff format --check --quiet --force-exclude
   git ls-files -z '*.py' | xargs -0 target/venv/bin/ruff check --quiet --force-exclude
   target/venv/bin/mypy
+  (cd clients/python && ../../target/venv/bin/lint-imports --no-cache --no-logo)
   git grep -zlE '^(#!.*\b(ba)?sh$|# shellcheck shell=)' -- ':!*.'{md,py,rs} | xargs -0 shellcheck --external-sources
   for script in clients/{go,node}/run tests/monitoring/run tests/system/{etcd/programs,locks}/tools; do "$script" lint; done
 }

@@ -13,59 +13,30 @@ For a leader, use `session.election(name).lead(work, restart_after=5)`. For a jo
 A process can be paused at any moment. So show `guard.token` to the protected resource
 before the first read. The resource must reject tokens below the highest one that it has seen.
 
-Modules:
-    session    the calls that take leases; `queries` has the reads, and `results` their types
-    takes      the steps that those calls share; `turns` spreads a burst of them
-    jobs       the calls for jobs; `once` and `period` space the runs
-    schedule   runs the occurrences that `planner` gets from the cluster; `exits` judges sys.exit
-    once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
-    reasons    why an attempt did not succeed (pure)
-    occurrence keys, markers and defaults; `zone` checks TZ
-    job_guard  decides whether a job was interrupted, with `signals` and `sigterm_watch`
-    settings   the arguments of `connect`; `namespace` and `holder` choose those defaults
-    lifecycle  a session's start and end; `state` closes it, and `sweep` finds stray grants then
-    linger     keeps the leases of work that outlasts the close
-    access     the file in TENURE_ACCESS_FILE
-    mistakes   warnings about settings
-    cancel     cancels a block; `repeat` repeats a dropped cancellation
-    election   campaigns and `lead`; `leadership` has its rules, and `observe` follows the lease
-    taking     lets `async with` enter a call's guard
-    claimer    from a `request` to a guard; `once`, `once_for` and `several` build on it
-    guard      the program's handle for a lease; `holding` has `run` and the end of a block
-    threads    `in_thread`, for blocking work
-    blocks     which code runs under which lease
-    grant      extends and ends one grant
-    key        instances, and the release of grants that the program does not know of
-    channel    what all parts of a session share
-    watch      a stream of changes
-    belief     until when the program may act as the holder (pure)
-    clock      elapsed time, as a holder must count it
-    call       retries and timeouts of one call; `hedge` says when it also tries another member
-    outcome    the exceptions, and what a response proves (pure)
-    link       one WebSocket connection; `silence` notices that its member has stopped answering
-    links      reconnects; `endpoints` has the addresses, and `race` tries them
-    urgency    what a slow reconnect would cost; `rest` spares members that are full
-    version    follows the cluster version
-    cluster    binds a session to one cluster (pure)
-    tls, pem   certificates, bearer tokens and their files; `credentials` follows their changes
-    visit      gives each address of a name its turn
-    refresh    reads files and resolves names on threads of its own
-    system     the clocks and fork hooks of each operating system
-    native     real threads under gevent
-    timers     real time under freezegun
-    fork       keeps a child process from using its parent's leases and connections
-    parking    parks the client's threads during a fork
-    terminate  releases leases on SIGTERM
-    testing    a temporary server and fake guards, for a program's tests; `kit` redirects to it
+Each part imports only those below it, and each folder's `__init__.py` lists its modules:
+    testing                a temporary server and fake guards, for a program's tests
+    sync                   the blocking API
+    session, election      the public calls; `lifecycle` and `state` start and close a session
+    elections, scheduling  work under a lease: terms, and jobs
+    leases, guard          taking, extends and releases
+    watch                  a stream of changes
+    connections            dials, calls, retries and failover
+    configuration, tls     arguments, variables, access files and certificates
+    outcome, results       the exceptions, and the results of reads
+    belief                 until when the program may act as the holder (pure)
+    runtime                clocks, threads, signals and forks
+
+`compat` keeps the module names of earlier releases importable.
 """
 
-from . import sync
+from . import compat, sync
+from . import tls as tls
 from .belief import Lost
 from .election import Election
 from .guard import Guard, Guards
 from .leadership import Health
+from .leases.threads import in_thread
 from .observe import Leader
-from .occurrence import occurrence_key
 from .outcome import (
     BadCall,
     Done,
@@ -92,10 +63,12 @@ from .results import (
     TokenCheck,
     Waiter,
 )
+from .scheduling.occurrence import occurrence_key
 from .session import Session, connect
 from .session import open as open
-from .threads import in_thread
 from .watch import Event, Watcher
+
+compat.install_aliases()
 
 # Without `open`, so that `import *` does not hide the built-in function.
 __all__ = [

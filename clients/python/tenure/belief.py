@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from .clock import MS
+from .runtime.clock import MS
 
 RHO_PER_MILLE = 10
 

@@ -1,4 +1,4 @@
-"""Leader election on one lease. `leadership.py` has the rules of `lead`."""
+"""Leader election on one lease. `elections/terms.py` has the rules of `lead`."""
 
 import asyncio
 import contextlib
@@ -8,21 +8,23 @@ import math
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Protocol, TypeVar
+from typing import Generic, Protocol, TypeVar
 
-from . import blocks, observe
-from .arguments import Duration, check_work, margin_seconds, seconds
-from .blocks import Block
-from .cancel import CancelScope
-from .channel import Channel
-from .fork import Process, process
+from .configuration.arguments import Duration, check_work, margin_seconds, seconds
+from .configuration.namespace import DynamicNamespace
+from .configuration.spelling import nfc
+from .connections.channel import Channel
+from .elections import changes
+from .elections.terms import Leadership, Term, log_cancelled
 from .guard import Guard
-from .leadership import Health, Leadership, Term, log_cancelled
-from .names import nfc
-from .namespace import DynamicNamespace
+from .leadership import Health
+from .leases import blocks
+from .leases.blocks import Block
 from .observe import Leader
 from .outcome import TenureError
 from .results import Lease
+from .runtime.cancel import CancelScope
+from .runtime.fork import Process, process
 
 Result = TypeVar("Result")
 #: Waits for the election's lease, with a value and a timeout.
@@ -125,13 +127,13 @@ class Election:
     async def leader(self) -> Leader | None:
         """The current leader, or None."""
         lease = await self._host._channel.ask("get", namespace=self.namespace, name=self.name)
-        return observe.leader_of(Lease(lease))
+        return changes.leader_of(Lease(lease))
 
     def observe(self) -> AsyncGenerator[Leader | None, None]:
         """Yields the current leader, and then each new leader or value; None means that there is
         none. It may skip intermediate states, and continues through outages of the cluster."""
         lease = {"namespace": self.namespace, "name": self.name}
-        return observe.leaders(self._host._channel, lease)
+        return changes.leaders(self._host._channel, lease)
 
     async def lead(
         self,
@@ -159,8 +161,8 @@ class Election:
                 if (term := await leadership.begin_term(cancelled.set)) is None:
                     return None
                 try:
-                    if not leadership.is_stopped and (done := await _run(term, cancelled, work)):
-                        return done[0]
+                    if not leadership.is_stopped and (ended := await _run(term, cancelled, work)):
+                        return ended.result
                 except (Exception, asyncio.CancelledError) as error:
                     # The work can also fail with the CancelledError of a task that it awaits.
                     if caller.is_ending() or not leadership.restarts_after(self.name, error):
@@ -225,18 +227,25 @@ class Election:
         )
 
 
+class _Returned(Generic[Result]):
+    """The work has returned during its term. Its result can be None."""
+
+    def __init__(self, result: Result) -> None:
+        self.result = result
+
+
 async def _run(
     term: Term, cancelled: asyncio.Event, work: Callable[[Guard], Awaitable[Result]]
-) -> list[Result]:
-    """Runs the work to its end. Returns its result in a list, which is empty after a cancellation.
+) -> _Returned[Result] | None:
+    """Runs the work to its end. Returns None after a cancellation.
 
     The work has its own task, so that further cancellations do not cut its cleanup short."""
-    results: list[Result] = []
-    errors: list[BaseException] = []
+    returned: _Returned[Result] | None = None
+    failure: BaseException | None = None
     is_valid = False
 
     async def run() -> None:
-        nonlocal is_valid
+        nonlocal returned, failure, is_valid
         block = Block(term.guard._grants, releases=False)
         blocks.enter(block)
         try:
@@ -247,9 +256,9 @@ async def _run(
                         "lead needs an async function: for blocking work, pass "
                         "tenure.in_thread(function), or use tenure.sync"
                     )
-                results.append(await started)
+                returned = _Returned(await started)
         except BaseException as error:  # In a task, SystemExit would stop the loop at once.
-            errors.append(error)
+            failure = error
         is_valid, block.is_open = term.is_valid(), False
 
     task, interruption = asyncio.create_task(run()), None
@@ -266,11 +275,11 @@ async def _run(
             await asyncio.wait([task])
         except asyncio.CancelledError as error:
             interruption = error
-    for failure in errors:
+    if failure is not None:
         if (is_valid and not interruption) or isinstance(failure, SystemExit | KeyboardInterrupt):
             raise failure
         if not isinstance(failure, asyncio.CancelledError):
             log_cancelled(term.guard.name, failure)
     if interruption is not None:
         raise interruption
-    return results if is_valid else []
+    return returned if is_valid else None

@@ -5,14 +5,14 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import datetime
 from unicodedata import normalize
 
-from .arguments import Duration, cooldown_ms
 from .belief import Lost
-from .blocks import Block
-from .call import DEADLINE_SECONDS
-from .clock import SECOND
-from .grant import Grant, cooldown_fields
-from .holding import Holding
+from .configuration.arguments import Duration, cooldown_ms
+from .connections.call import DEADLINE_SECONDS
+from .leases.blocks import Block
+from .leases.grant import Grant, cooldown_fields
+from .leases.guard_base import Holding
 from .outcome import TenureError
+from .runtime.clock import SECOND
 
 
 class Guard(Holding):

@@ -1,27 +1,39 @@
-"""The start and the end of a session, and its new start in a forked child or in a test."""
+"""The start and the end of a session, and its new start in a forked child or in a test.
+
+A close must end each call that takes leases, so the steps that those calls share are here too.
+"""
 
 import asyncio
 import contextlib
 import functools
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from ssl import SSLContext
 from types import TracebackType
-from typing import Self
+from typing import Self, TypeVar
 
-from . import kit
-from .cancel import CancelScope
-from .channel import Channel
-from .claimer import Claimer
-from .clock import Clock
-from .fork import Process, process
-from .holder import Configured
-from .leadership import Leadership
-from .links import CLOSED
-from .namespace import from_environment
+from .configuration import kit
+from .configuration.arguments import Duration, margin_seconds, seconds
+from .configuration.holder import Configured
+from .configuration.namespace import from_environment
+from .connections.call import DEADLINE_SECONDS
+from .connections.channel import Channel
+from .connections.failover import CLOSED
+from .elections.terms import Leadership
+from .leases.claimer import WAIT_SLACK, Claimer
+from .leases.request import Request
 from .outcome import Interrupted, Unavailable
 from .queries import Queries
+from .runtime.cancel import CancelScope
+from .runtime.clock import SECOND, Clock
+from .runtime.fork import Process, process
+from .runtime.terminate import EXIT_CODE, Termination
+from .scheduling.checks import check_version
+from .scheduling.job_guard import JobGuard
+from .scheduling.occurrence import Occurrence
+from .scheduling.occurrence_start import once_for
 from .state import State
-from .terminate import EXIT_CODE, Termination
+
+Result = TypeVar("Result")
 
 
 class Lifecycle(Queries):
@@ -163,3 +175,87 @@ class Lifecycle(Queries):
                     state.job_takes.discard(scope)
                     state.takes.pop(scope).set()
         raise Unavailable(CLOSED)
+
+    async def _take_now(
+        self,
+        holder: str | None,
+        within: Duration,
+        take: Callable[[str, int], Awaitable[Result]],
+    ) -> Result:
+        """Calls `take` with the holder name and the deadline."""
+        await self._state.turns.pace()
+        ends = self._channel.after(seconds("within", within))
+        with self._taking():
+            return await take(await self._holder(holder, ends), ends)
+
+    async def _take_waiting(
+        self,
+        holder: str | None,
+        timeout: Duration | None,
+        take: Callable[[str, int | None], Awaitable[Result]],
+    ) -> Result:
+        """Calls `take` with the holder name and the end of the wait."""
+        await self._state.turns.pace()
+        timeout_at = self._timeout_at(timeout)
+        with self._taking(), self._channel.waiting():
+            return await take(await self._holder(holder, with_slack(timeout_at)), timeout_at)
+
+    def _timeout_at(self, timeout: Duration | None) -> int | None:
+        return None if timeout is None else self._channel.after(seconds("timeout", timeout))
+
+    async def _holder(self, given: str | None, ends: int | None) -> str:
+        name = self._configured_holder.name() if given is None else given
+        return await self._channel.default_holder(ends) if name is None else name
+
+    def _request(
+        self, namespace: str | None, name: str, ttl: Duration, value: str | None, owned: bool = True
+    ) -> Request:
+        return Request.of(self._namespace(namespace), name, ttl, value, owned)
+
+    async def _take_occurrence(
+        self,
+        request: Request,
+        occurrence: Occurrence,
+        holder: str | None,
+        timeout: Duration | None,
+        stop_margin: Duration,
+    ) -> JobGuard:
+        timeout_at = self._timeout_at(timeout)
+        guard = await self._take_job(
+            request,
+            holder,
+            stop_margin,
+            timeout_at,
+            lambda named: once_for(self._claimer, named, occurrence, timeout_at),
+        )
+        if occurrence.max_time is not None:
+            guard._limit_time(occurrence.max_time)
+        return guard
+
+    async def _take_job(
+        self,
+        request: Request,
+        holder: str | None,
+        stop_margin: Duration,
+        wait_end: int | None,
+        take: Callable[[Request], Awaitable[JobGuard]],
+    ) -> JobGuard:
+        """Waits for the cluster until `wait_end`, checks its version, and calls `take`."""
+        await self._state.turns.pace()
+        margin = margin_seconds(stop_margin, request.ttl_ms / 1_000)
+        ends = with_slack(wait_end)
+        if ends is not None and self._connects_first:
+            ends = max(ends, self._channel.after(DEADLINE_SECONDS))
+        with self._taking(is_job=True), self._channel.waiting():
+            request = request.by(await self._holder(holder, ends))
+            await check_version(self._channel, ends)
+            guard = await take(request)
+        self._state.add_job(guard)
+        for grant in guard._grants:
+            grant.begin_work(margin)
+        return guard
+
+
+def with_slack(timeout_at: int | None) -> int | None:
+    """The deadline for the response to a wait that ends at `timeout_at`."""
+    return None if timeout_at is None else timeout_at + int(WAIT_SLACK * SECOND)

@@ -4,8 +4,8 @@ import enum
 from typing import Any
 
 from .belief import RHO_PER_MILLE, Lost
-from .clock import MS
 from .results import End
+from .runtime.clock import MS
 
 
 class TenureError(Exception):

@@ -3,11 +3,11 @@
 import abc
 from types import EllipsisType
 
-from .arguments import Duration, seconds
-from .call import DEADLINE_SECONDS
-from .channel import Channel
-from .claimer import WAIT_SLACK
-from .namespace import DEFAULT, DynamicNamespace
+from .configuration.arguments import Duration, seconds
+from .configuration.namespace import DEFAULT, DynamicNamespace
+from .connections.call import DEADLINE_SECONDS
+from .connections.channel import Channel
+from .leases.claimer import WAIT_SLACK
 from .results import Fields, HistoryEntry, Lease, LeaseQueue, Revocation, TokenCheck
 from .watch import Watcher
 

@@ -1,28 +1,49 @@
-"""A session with a cluster, and its public calls that take leases."""
+"""A session with a cluster, and its public calls that take leases.
+
+`Session` inherits its reads from `queries.py`, and its start and end from `lifecycle.py`.
+"""
 
 import asyncio
 import logging
+import time
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
 
-from . import access, several
-from .arguments import Duration, check_work, pool_size, sorted_names
-from .call import DEADLINE_SECONDS
-from .election import Election
-from .guard import Guard, Guards
-from .jobs import Jobs
-from .mistakes import check_variable_names
-from .schedule import Schedule
-from .settings import (
+from .configuration import access
+from .configuration.arguments import (
+    Duration,
+    check_work,
+    cooldown_ms,
+    limit_seconds,
+    pool_size,
+    seconds,
+    sorted_names,
+)
+from .configuration.mistakes import check_variable_names, warn_once
+from .configuration.settings import (
     Endpoints,
     credentials_for,
     endpoints_of,
     following_file,
     reject_unused_certificates,
 )
-from .takes import TTL_SECONDS as TTL_SECONDS
-from .taking import taking
+from .connections.call import DEADLINE_SECONDS
+from .election import Election
+from .guard import Guard, Guards
+from .leases import several
+from .leases.pending_guard import taking
+from .lifecycle import Lifecycle
+from .outcome import Done
+from .runtime.clock import MS
+from .scheduling.occurrence import REMEMBER_KEY_SECONDS, Occurrence, Unit
+from .scheduling.period import Period
+from .scheduling.period_start import once
+from .scheduling.report import check_unit
+from .scheduling.schedule import Schedule
+from .scheduling.zone import check_zone
+
+TTL_SECONDS = 15.0
 
 _log = logging.getLogger("tenure")
 
@@ -95,7 +116,7 @@ def _new_session(
     return session
 
 
-class Session(Jobs):
+class Session(Lifecycle):
     """Created by `connect` or `open`. A duration is a timedelta or a number of seconds. Tokens and
     revisions are ints."""
 
@@ -269,6 +290,126 @@ class Session(Jobs):
             # A service may never await this task, and would then run without its job unnoticed.
             _log.error("the schedule of the job %r has ended: %s", name, error)
             raise
+
+    @taking
+    async def once_each(
+        self,
+        name: str,
+        unit: str | Duration,
+        *,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        timeout: Duration | None = None,
+        remember: Duration | None = None,
+        at_most_once: bool = False,
+        count_failures: bool = False,
+        stop_margin: Duration = 0,
+        max_time: Duration | None = None,
+    ) -> Guard:
+        """An older call: use `schedule` instead.
+
+        Like `once_for`, with the key of the current "day", "week" or "month" in local time.
+        `unit` can also be "hour", "minute" or another duration that divides 24 hours. These count
+        from midnight UTC.
+
+        `timeout` is one unit by default. `remember` is ten units, and at least an hour.
+        """
+        interval = Unit.of(unit)
+        key = interval.key(time.time_ns() // MS)
+        if interval.calendar_format is not None:
+            check_zone(at_most_once)
+        if remember is not None and (short := seconds("remember", remember)) < interval.seconds:
+            warn_once(
+                f"remember is {short:.12g} s, but the unit of the job {name!r} is "
+                f"{interval.seconds} s, so an occurrence can run again: give at least the unit"
+            )
+        timeout = interval.seconds if timeout is None else timeout
+        remember = interval.remember_seconds if remember is None else remember
+        request = self._request(namespace, name, ttl, value)
+        occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
+        occurrence = replace(occurrence, max_time=limit_seconds(max_time), is_once_each=True)
+        try:
+            return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin)
+        except Done:
+            if interval.calendar_format is None:
+                lease = {"namespace": self._namespace(namespace), "name": name}
+                await check_unit(self._channel, lease, interval, key)
+            raise
+
+    @taking
+    async def once_for(
+        self,
+        name: str,
+        key: str,
+        *,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        timeout: Duration | None = None,
+        remember: Duration = REMEMBER_KEY_SECONDS,
+        at_most_once: bool = False,
+        count_failures: bool = False,
+        stop_margin: Duration = 0,
+        max_time: Duration | None = None,
+    ) -> Guard:
+        """Takes the lease of a job, to run the occurrence that `key` names. Raises Done if that
+        occurrence has already run. It waits up to `timeout` for other runs and for the cluster.
+        If the key is a time, use `schedule` instead.
+
+        If the guard's block ends normally, the occurrence counts as done for `remember` seconds.
+        After an exception, the next waiter runs it, unless `count_failures` is set. With
+        `at_most_once`, it counts as done before the job starts, so not even a crash repeats it.
+        If no extend succeeds, `guard.run` cancels the job `stop_margin` before the lease is lost.
+        It also cancels a job that has run for `max_time`, and then raises Interrupted.
+
+        Raises BadCall if `remember` exceeds the namespace's limit for the cooldown of a release.
+        """
+        request = self._request(namespace, name, ttl, value)
+        occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
+        occurrence = replace(occurrence, max_time=limit_seconds(max_time))
+        return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin)
+
+    @taking
+    async def once(
+        self,
+        name: str,
+        *,
+        per: Duration,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        timeout: Duration | None = None,
+        count_failures: bool = False,
+        stop_margin: Duration = 0,
+    ) -> Guard:
+        """An older call: use `schedule` instead.
+
+        Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
+        Raises Done if the last one is more recent, or ends during this call. It waits for that long
+        at most, for another run and for the cluster.
+
+        The run counts if the guard's block ends normally. After an exception, the next waiter runs
+        the job, unless `count_failures` is set.
+
+        Raises BadCall if `per` exceeds the namespace's limit for the cooldown of a release.
+        """
+        period = Period(cooldown_ms("per", per), count_failures)
+        if not period.ms:
+            raise ValueError(f"per is {per!r}: give the interval in seconds, such as per=86_400")
+        request = self._request(namespace, name, ttl, value)
+        began, timeout_at = self.clock.now(), self._timeout_at(timeout)
+        wait_end = began + period.run_counts_ms * MS
+        return await self._take_job(
+            request,
+            holder,
+            stop_margin,
+            wait_end if timeout_at is None else min(wait_end, timeout_at),
+            lambda named: once(self._claimer, named, period, began, timeout_at),
+        )
 
     def election(
         self,

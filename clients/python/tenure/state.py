@@ -15,22 +15,23 @@ from collections.abc import Callable, Iterable
 from ssl import SSLContext
 from typing import Any
 
-from . import blocks, timers
 from .belief import Lost
-from .call import DEADLINE_SECONDS
-from .cancel import CancelScope
-from .channel import Channel
-from .claimer import Claimer
-from .clock import SECOND, Clock
-from .grant import Grant
-from .job_guard import JobGuard
-from .leadership import CLOSE_SECONDS, Leadership, stop_all
-from .linger import Linger
-from .links import Links
+from .connections.call import DEADLINE_SECONDS
+from .connections.channel import Channel
+from .connections.failover import Links
+from .elections.terms import CLOSE_SECONDS, Leadership, stop_all
+from .leases import blocks
+from .leases.claimer import Claimer
+from .leases.grant import Grant
+from .leases.linger import Linger
+from .leases.sweep import sweep
+from .leases.turns import Turns
 from .outcome import OtherCluster
-from .sweep import sweep
-from .terminate import Termination
-from .turns import Turns
+from .runtime import timers
+from .runtime.cancel import CancelScope
+from .runtime.clock import SECOND, Clock
+from .runtime.terminate import Termination
+from .scheduling.job_guard import JobGuard
 
 #: The shortest time that a closing session gives its releases, in seconds.
 DRAIN_SECONDS_MIN = 0.25

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from types import TracebackType
 from typing import Any, Self
 
-from .channel import Channel
-from .link import Link, Stream
+from .connections.channel import Channel
+from .connections.link import Link, Stream
 from .outcome import UNAVAILABLE, Unavailable, is_unauthenticated, refusal
 
 

@@ -17,8 +17,8 @@ from unittest import mock
 from short_path import at_point, interrupt, warm
 
 import tenure
-from tenure.clock import SECOND
-from tenure.grant import Grant
+from tenure.leases.grant import Grant
+from tenure.runtime.clock import SECOND
 from tenure.sync import pool
 from tenure.sync.exchange import Exchange
 from tenure.sync.young import YoungGrant

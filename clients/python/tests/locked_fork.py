@@ -18,7 +18,7 @@ from typing import Any
 from forked import forked
 
 import tenure
-from tenure import parking
+from tenure.runtime import parking
 
 place, api = sys.argv[1:]
 owner, name = {

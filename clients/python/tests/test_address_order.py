@@ -3,7 +3,7 @@
 import itertools
 import socket
 
-from tenure.dial import _starting_after
+from tenure.connections.dial import _starting_after
 
 
 def test_shuffled_answers_give_the_same_order() -> None:

@@ -20,7 +20,7 @@ class Addresses(unittest.IsolatedAsyncioTestCase):
         ]
         self.enterContext(mock.patch("socket.getaddrinfo", return_value=found))
         # On a loaded machine, the default of 2 s can be too short.
-        self.enterContext(mock.patch("tenure.links.CONNECT_SECONDS_MAX", 10.0))
+        self.enterContext(mock.patch("tenure.connections.failover.CONNECT_SECONDS_MAX", 10.0))
         async with tenure.connect(live.address) as session:
             get = asyncio.create_task(session.get("a"))
             await (await live.asked("get")).reply({"lease": {"revision": "7"}})

@@ -13,7 +13,8 @@ from member import Member
 from server import until
 
 import tenure
-from tenure import reasons, testing
+from tenure import testing
+from tenure.scheduling import reasons
 
 
 class Unprintable(Exception):
@@ -61,7 +62,7 @@ class Attempts(unittest.IsolatedAsyncioTestCase):
         return firing
 
     async def test_hung_thread_is_logged_while_it_holds_the_lease(self) -> None:
-        self.enterContext(mock.patch("tenure.occurrence_guard.OVERRUN_SECONDS", 0))
+        self.enterContext(mock.patch("tenure.scheduling.occurrence_guard.OVERRUN_SECONDS", 0))
         may_end = threading.Event()
         self.addCleanup(may_end.set)
         options = {"cron": self.cron, "zone": "UTC", "max_time": 1}
@@ -148,8 +149,8 @@ class Attempts(unittest.IsolatedAsyncioTestCase):
             await self.server.fire_async(self.name, timeout=0)
 
     async def test_sleeping_schedule_follows_an_upgrade(self) -> None:
-        self.enterContext(mock.patch("tenure.version.POLL_SECONDS", 0.01))
-        self.enterContext(mock.patch("tenure.planner.SLEEP_STEP_SECONDS", 0.01))
+        self.enterContext(mock.patch("tenure.connections.version.POLL_SECONDS", 0.01))
+        self.enterContext(mock.patch("tenure.scheduling.planner.SLEEP_STEP_SECONDS", 0.01))
         member = await self.enterAsyncContext(Member())
         member.welcome["cluster_version"] = 11
         self.session = await self.enterAsyncContext(tenure.connect(member.address))

@@ -10,7 +10,7 @@ from server import ServerTest, run_program
 from test_session import session_with
 
 import tenure
-from tenure.turns import STARTS
+from tenure.leases.turns import STARTS
 
 RARE_WAKES = """
 import signal, sys, threading, time, tenure
@@ -40,7 +40,7 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
     async def test_blocked_loop_does_not_use_up_the_time_to_connect(self) -> None:
         async with Member() as member:
             # The member shares the loop, so this blocks the client in the middle of its handshake.
-            with mock.patch("tenure.link.keep_ticket", lambda _: time.sleep(2.1)):
+            with mock.patch("tenure.connections.link.keep_ticket", lambda _: time.sleep(2.1)):
                 async with tenure.connect(member.address) as session:
                     self.assertTrue(session.election("a").health().connected)
 

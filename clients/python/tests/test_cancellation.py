@@ -140,13 +140,16 @@ class Dropped(SessionTest):
             await asyncio.sleep(2)
             self.fail("the work has continued")
 
-        with self.assertRaises(tenure.LeaseLost), mock.patch("tenure.holding._log.warning"):
+        with (
+            self.assertRaises(tenure.LeaseLost),
+            mock.patch("tenure.leases.guard_base._log.warning"),
+        ):
             await guard.run(work)
         task = asyncio.current_task()
         self.assertEqual(task and task.cancelling(), 0)
 
     async def test_cleanup_in_the_handler_finishes_however_long_it_is(self) -> None:
-        self.enterContext(mock.patch("tenure.repeat.SWALLOWED_SECONDS", 0))
+        self.enterContext(mock.patch("tenure.runtime.repeat.SWALLOWED_SECONDS", 0))
         guard = FakeGuard()
         steps = []
 

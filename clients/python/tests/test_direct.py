@@ -120,7 +120,7 @@ class RealServer(SessionTest):
 
     async def test_cancelled_call_leaves_no_lease(self) -> None:
         # Only the late reply may find the grant, not the search.
-        self.enterContext(mock.patch("tenure.call.NOT_AFTER_MARGIN_MS", 3_600_000))
+        self.enterContext(mock.patch("tenure.connections.call.NOT_AFTER_MARGIN_MS", 3_600_000))
         for step in range(80):
             name, slots = f"{self.name}/{step}", step % 2 or None
             hold = asyncio.create_task(self.session.hold(name, slots=slots, ttl=30))

@@ -120,7 +120,7 @@ class Elections(SessionTest):
 
     async def test_close_releases_after_the_work(self) -> None:
         _, work, lead, guard = await self.lead()
-        self.enterContext(mock.patch("tenure.leadership.CLOSE_SECONDS", 60))
+        self.enterContext(mock.patch("tenure.elections.terms.CLOSE_SECONDS", 60))
         closing = asyncio.create_task(self.session.close())
         await work.cancellation()
         await self.other.check(self.name, guard.token)
@@ -130,7 +130,7 @@ class Elections(SessionTest):
 
     async def test_close_does_not_release_under_stuck_work(self) -> None:
         _, work, lead, guard = await self.lead()
-        with mock.patch("tenure.leadership.CLOSE_SECONDS", 0.05):
+        with mock.patch("tenure.elections.terms.CLOSE_SECONDS", 0.05):
             await self.session.close()
         self.assertFalse(guard.is_held())
         await self.other.check(self.name, guard.token)
@@ -167,7 +167,7 @@ class Elections(SessionTest):
             self.assertIsNone(await election.lead(work))
 
     async def test_work_that_learns_of_a_revoke_first_does_not_end_lead(self) -> None:
-        self.enterContext(mock.patch("tenure.leadership.report_changes"))
+        self.enterContext(mock.patch("tenure.elections.terms.report_changes"))
         tokens: list[int] = []
 
         async def work(guard: tenure.Guard) -> int:

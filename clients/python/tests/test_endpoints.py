@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tenure import access, settings
-from tenure.endpoints import FileEndpoints
+from tenure.configuration import access, settings
+from tenure.configuration.endpoints import FileEndpoints
 
 TOKEN = "tenure-token-abc"
 

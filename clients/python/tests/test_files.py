@@ -81,7 +81,10 @@ class Files(unittest.TestCase):
         paths = self.saved(key=self.files["key"].read_bytes())
         for mode, verb in ((0o644, "read"), (0o620, "change"), (0o666, "change")):
             os.chmod(paths["key"], mode)
-            with mock.patch("tenure.pem._reported", set()), self.assertLogs("tenure") as logs:
+            with (
+                mock.patch("tenure.configuration.pem._reported", set()),
+                self.assertLogs("tenure") as logs,
+            ):
                 tenure.tls.context(**paths)
             self.assertIn(f"other users can {verb} ", logs.output[0])
 
@@ -89,7 +92,7 @@ class Files(unittest.TestCase):
         for data in (f"\ufeff{TOKEN}\r\n".encode(), f"{TOKEN}\n".encode("utf-16"), TOKEN.encode()):
             named = {"TENURE_TOKEN_FILE": self.saved(token=data)["token"]}
             with mock.patch.dict(os.environ, named, clear=True):
-                self.assertEqual(tenure.tls.token(), TOKEN)
+                self.assertEqual(tenure.configuration.tls.token(), TOKEN)
 
     def test_credential_variable_takes_precedence(self) -> None:
         for variables, found in (
@@ -100,8 +103,8 @@ class Files(unittest.TestCase):
             ({"TENURE_TOKEN": "41"}, None),
         ):
             with mock.patch.dict(os.environ, variables, clear=True):
-                self.assertEqual(tenure.tls.token(), found)
+                self.assertEqual(tenure.configuration.tls.token(), found)
         with mock.patch.dict(os.environ, {"TENURE_CREDENTIAL": "secret"}, clear=True):
             with self.assertRaisesRegex(ValueError, "TENURE_CREDENTIAL") as caught:
-                tenure.tls.token()
+                tenure.configuration.tls.token()
             self.assertNotIn("secret", str(caught.exception))

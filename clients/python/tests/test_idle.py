@@ -7,7 +7,8 @@ from rig import eventually
 from server import SessionTest
 
 import tenure
-from tenure import link, native
+from tenure.connections import link
+from tenure.runtime import native
 
 
 class IdleLink(SessionTest):

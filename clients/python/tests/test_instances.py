@@ -12,11 +12,14 @@ class Copies(ServerTest):
     def test_copies_of_a_process_share_no_grant(self) -> None:
         session = tenure.sync.connect(self.server.address)
         self.addCleanup(session.close)
-        pid, forks = tenure.fork.process()
+        pid, forks = tenure.runtime.fork.process()
 
         def claim() -> str:
             # Like a resumed snapshot, this child cannot see that it is a copy.
-            with mock.patch("os.getpid", lambda: pid), mock.patch("tenure.fork._forks", forks):
+            with (
+                mock.patch("os.getpid", lambda: pid),
+                mock.patch("tenure.runtime.fork._forks", forks),
+            ):
                 try:
                     session.claim(self.name, ttl=300)
                 except tenure.Refused as no:

@@ -10,7 +10,7 @@ from server import SessionTest, run_program, until
 from test_outage import JumpingClock
 
 import tenure
-from tenure.clock import SECOND
+from tenure.runtime.clock import SECOND
 
 JOB = """
 import os, signal, sys, time, tenure
@@ -70,7 +70,7 @@ class JobEnds(SessionTest):
             sys.exit(0)
 
         self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
-        with self.assertRaises(SystemExit), mock.patch("tenure.mistakes._log"):
+        with self.assertRaises(SystemExit), mock.patch("tenure.configuration.mistakes._log"):
             async with self.session.once(self.name, per=600):
                 signal.signal(signal.SIGTERM, handler)
                 signal.raise_signal(signal.SIGTERM)
@@ -138,7 +138,7 @@ class JobEnds(SessionTest):
 
     async def test_lease_that_is_lost_after_the_margin_is_released_after_the_job(self) -> None:
         self.session.clock = clock = JumpingClock()
-        self.enterContext(mock.patch("tenure.grant.Grant._extend_at", return_value=2**62))
+        self.enterContext(mock.patch("tenure.leases.grant.Grant._extend_at", return_value=2**62))
         with self.assertRaises(tenure.LeaseLost):
             async with self.session.once(self.name, per=600, ttl=300, stop_margin=100) as guard:
                 clock.jumped = 200 * SECOND

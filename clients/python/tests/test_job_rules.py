@@ -11,8 +11,8 @@ from test_outage import JumpingClock
 from test_session import session_with
 
 import tenure
-from tenure.clock import SECOND
-from tenure.period import Period
+from tenure.runtime.clock import SECOND
+from tenure.scheduling.period import Period
 
 MARKER_TOKEN = 6
 RELEASED = {"token": str(MARKER_TOKEN), "holder": "h", "why": "released", "ago_ms": 0}

@@ -11,7 +11,7 @@ from unittest import mock
 from server import HERE
 
 import tenure
-from tenure.occurrence import Occurrence, Unit
+from tenure.scheduling.occurrence import Occurrence, Unit
 from tenure.testing import FakeGuard
 
 DAY = 86_400

@@ -15,7 +15,7 @@ from server import FreshServerTest, SessionTest, until
 from test_outage import JumpingClock
 
 import tenure
-from tenure.clock import SECOND
+from tenure.runtime.clock import SECOND
 
 DAY = 86_400
 
@@ -57,7 +57,7 @@ class Occurrences(SessionTest):
                     session.once_for(self.name, "2026-12-26T03:15Z")
                 self.assertTrue(8_000 < caught.exception.remaining <= 9_000)
 
-        with mock.patch("tenure.jobs.time") as clock:
+        with mock.patch("tenure.session.time") as clock:
             clock.time_ns.return_value = 1_798_254_920 * SECOND
             await asyncio.to_thread(run)
 
@@ -161,7 +161,7 @@ class JobsInAnOutage(FreshServerTest):
         async with tenure.connect(self.server.address) as session:
             session.clock = clock = JumpingClock()
             guard = await start(session)
-            with mock.patch("tenure.links._log"):
+            with mock.patch("tenure.connections.failover._log"):
                 self.server.kill()
                 done = asyncio.create_task(guard.done())
                 await until(lambda: not guard.is_held())

@@ -11,7 +11,7 @@ from unittest import mock
 from server import FreshServerTest, Server, until
 
 import tenure
-from tenure.clock import SECOND, Clock
+from tenure.runtime.clock import SECOND, Clock
 
 APIS = (tenure, tenure.sync)
 
@@ -53,14 +53,16 @@ async def leading(api: ModuleType, *endpoints: str) -> AsyncIterator[tuple[tenur
 class Outage(FreshServerTest):
     def setUp(self) -> None:
         super().setUp()
-        self.enterContext(mock.patch("tenure.links.pause", return_value=0.01))
+        self.enterContext(mock.patch("tenure.connections.failover.pause", return_value=0.01))
 
     async def test_warning_names_the_cause_and_repeats(self) -> None:
         secured = Server(self.stack, secured=True)
         other = Server(self.stack, secured=True)
         self.server.kill()
         self.enterContext(mock.patch.dict(os.environ))
-        self.enterContext(mock.patch("tenure.links.OUTAGE_LOG_SECONDS", 0.05, create=True))
+        self.enterContext(
+            mock.patch("tenure.connections.failover.OUTAGE_LOG_SECONDS", 0.05, create=True)
+        )
         for ca, endpoint, cause in (
             ("", self.server.address, self.server.address),
             (other.path("ca/client.crt"), f"https://{secured.address}", "certificate is invalid"),
@@ -72,11 +74,13 @@ class Outage(FreshServerTest):
                         await until(lambda: sum(cause in line for line in logs.output) > 1)  # noqa: B023
 
     async def test_later_outage_is_logged_once_an_interval(self) -> None:
-        self.enterContext(mock.patch("tenure.links.OUTAGE_LOG_SECONDS", 3_600, create=True))
+        self.enterContext(
+            mock.patch("tenure.connections.failover.OUTAGE_LOG_SECONDS", 3_600, create=True)
+        )
         async with tenure.connect(self.server.address) as session:
             with (
                 self.assertLogs("tenure") as logs,
-                mock.patch("tenure.links.pause", return_value=0.01) as pause,
+                mock.patch("tenure.connections.failover.pause", return_value=0.01) as pause,
             ):
                 self.server.kill()
                 wait = asyncio.create_task(session.wait("a"))
@@ -99,7 +103,7 @@ class Outage(FreshServerTest):
     async def shut_down_without_the_server(self, api: ModuleType) -> None:
         # The clock jumps over one request timeout. A second one would outlast the test.
         self.enterContext(mock.patch("tenure.state.DEADLINE_SECONDS", 600))
-        self.enterContext(mock.patch("tenure.links._log"))
+        self.enterContext(mock.patch("tenure.connections.failover._log"))
         async with leading(api, self.server.address) as (session, election):
             await until(lambda: any(one.term for one in tuple(session._leaderships)))
             self.server.kill()

@@ -97,8 +97,8 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
             cluster.operate("token", "revoke", token_id)
             await until(session._channel.links.rejection)
             with (
-                mock.patch("tenure.grant.DEADLINE_SECONDS", 0.1),
-                mock.patch("tenure.channel.DEADLINE_SECONDS", 0.1),
+                mock.patch("tenure.leases.grant.DEADLINE_SECONDS", 0.1),
+                mock.patch("tenure.connections.channel.DEADLINE_SECONDS", 0.1),
             ):
                 with self.assertRaisesRegex(tenure.Refused, "unauthenticated"):
                     await guard.release()

@@ -4,13 +4,13 @@ import math
 import unittest
 from typing import Any, cast
 
-from tenure.arguments import seconds
 from tenure.belief import Belief, Lost
-from tenure.call import Call
-from tenure.clock import MS, SECOND, Clock
-from tenure.endpoints import endpoint
-from tenure.links import Links, pause
+from tenure.configuration.arguments import seconds
+from tenure.configuration.endpoints import endpoint
+from tenure.connections.call import Call
+from tenure.connections.failover import Links, pause
 from tenure.outcome import Verdict, judge
+from tenure.runtime.clock import MS, SECOND, Clock
 from tenure.session import connect
 
 

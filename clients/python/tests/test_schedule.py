@@ -11,7 +11,7 @@ import pytest
 from server import FreshServerTest, run_program, until
 
 import tenure
-from tenure.turns import TURNS
+from tenure.leases.turns import TURNS
 
 PROGRAM = """
 import asyncio, logging, os, signal, sys, time, tenure

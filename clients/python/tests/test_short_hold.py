@@ -11,7 +11,7 @@ from member import Member
 from server import SessionTest
 from test_session import session_with
 
-from tenure import timers
+from tenure.runtime import timers
 
 
 class Cost(SessionTest):

@@ -271,7 +271,7 @@ class Balancer(unittest.IsolatedAsyncioTestCase):
 
     async def test_waiter_leaves_a_connection_that_falls_silent(self) -> None:
         await asyncio.to_thread(until, "a pooled connection", lambda: warm(self.session))
-        self.enterContext(mock.patch("tenure.silence.INTERVAL_SECONDS_MAX", 1))
+        self.enterContext(mock.patch("tenure.connections.silence.INTERVAL_SECONDS_MAX", 1))
         hold = asyncio.create_task(asyncio.to_thread(self.session.hold, "a", ttl=300))
         first = await self.member.asked("acquire")
         with mock.patch.object(

@@ -14,7 +14,8 @@ from member import Member
 from server import HERE, run_program
 
 import tenure
-from tenure import kit, testing
+from tenure import testing
+from tenure.configuration import kit
 
 MODULE_LEVEL = """
 import asyncio, freezegun, pytest, tenure

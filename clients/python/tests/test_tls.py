@@ -92,8 +92,8 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
             # The new certificate is unusable without its key, so the old context stays in use.
             os.replace(self.server.path("../bob/operator/bob.crt"), own["crt"])
             with self.assertLogs("tenure", "WARNING") as said:
-                self.assertIs(tenure.tls.renewed(tls), tls)
-                self.assertIs(tenure.tls.renewed(tls), tls)
+                self.assertIs(tenure.configuration.tls.renewed(tls), tls)
+                self.assertIs(tenure.configuration.tls.renewed(tls), tls)
             self.assertEqual(len(said.output), 1, "the warning is logged once")
             os.replace(self.server.path("../bob/operator/bob.key"), own["key"])
             self.server.kill()

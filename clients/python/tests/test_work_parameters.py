@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import tenure
-from tenure.arguments import check_work
+from tenure.configuration.arguments import check_work
 from tenure.testing import Server
 
 

@@ -21,10 +21,17 @@ from websockets.exceptions import WebSocketException
 from websockets.frames import DATA_OPCODES, Frame, apply_mask  # type: ignore[attr-defined]
 from websockets.protocol import State
 
-from .. import fork, native, timers
-from ..link import HELLO, LISTEN_SECONDS_MAX, PING_INTERVAL_SECONDS, REPLY_BYTES_MAX, Link, decoder
-from ..links import Links
+from ..connections.failover import Links
+from ..connections.link import (
+    HELLO,
+    LISTEN_SECONDS_MAX,
+    PING_INTERVAL_SECONDS,
+    REPLY_BYTES_MAX,
+    Link,
+    decoder,
+)
 from ..results import Fields
+from ..runtime import fork, native, timers
 
 READ_BYTES_MAX = 16 * 1024
 #: From RFC 6455: a whole text message, the flag of a mask, and the mark of a 16-bit length.

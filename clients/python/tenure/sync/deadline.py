@@ -9,9 +9,9 @@ import sys
 from collections.abc import Callable
 from datetime import timedelta
 
-from .. import native
-from ..claimer import WAIT_SLACK
+from ..leases.claimer import WAIT_SLACK
 from ..outcome import TenureError, Unavailable, Unknown
+from ..runtime import native
 
 #: The caller gives up after this many checks of one probe, with this pause before each. A pause of
 #: the whole process uses up only one check.

@@ -7,13 +7,15 @@ import math
 from collections.abc import Awaitable, Callable, Iterator
 from typing import TypeVar
 
-from .. import election, guard, signals
-from ..arguments import Duration, check_parameters
-from ..call import DEADLINE_SECONDS
-from ..leadership import Health, Leadership, log_cancelled
-from ..namespace import DynamicNamespace
+from .. import election, guard
+from ..configuration.arguments import Duration, check_parameters
+from ..configuration.namespace import DynamicNamespace
+from ..connections.call import DEADLINE_SECONDS
+from ..elections.terms import Leadership, log_cancelled
+from ..leadership import Health
 from ..observe import Leader
 from ..outcome import Unavailable
+from ..runtime import signals
 from . import shutdown
 from .deadline import wait_limit
 from .guard import Guard, check_function, check_result

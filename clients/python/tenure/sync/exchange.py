@@ -5,13 +5,13 @@ import json
 import threading
 from collections.abc import Callable
 
-from .. import signals
-from ..call import NOT_AFTER_MARGIN_MS, SentAttempt
-from ..channel import Channel
-from ..clock import MS, SECOND
-from ..link import Reply
+from ..connections.call import NOT_AFTER_MARGIN_MS, SentAttempt
+from ..connections.channel import Channel
+from ..connections.link import Reply
 from ..outcome import Verdict, is_unauthenticated, judge
 from ..results import Fields
+from ..runtime import signals
+from ..runtime.clock import MS, SECOND
 from .connection import FAILURES, Connection
 from .pool import Pool
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any, Generic, TypeVar
 
-from ..native import is_green
+from ..runtime.native import is_green
 
 Item = TypeVar("Item")
 

@@ -10,13 +10,15 @@ from datetime import timedelta
 from types import TracebackType
 from typing import ParamSpec, Self, TypeVar
 
-from .. import blocks, guard, holding, signals
-from ..arguments import Duration
+from .. import guard
 from ..belief import Lost
-from ..blocks import Block
-from ..call import DEADLINE_SECONDS
-from ..job_guard import JobGuard
+from ..configuration.arguments import Duration
+from ..connections.call import DEADLINE_SECONDS
+from ..leases import blocks, guard_base
+from ..leases.blocks import Block
 from ..outcome import TenureError, Unavailable, Unknown
+from ..runtime import signals
+from ..scheduling.job_guard import JobGuard
 from . import green, shutdown
 from .deadline import limit_of
 from .interrupt import Interruption, cancelled_calls
@@ -29,7 +31,7 @@ Result = TypeVar("Result")
 class Holding:
     """One or more leases. After a loss, the end of the `with` block always raises LeaseLost."""
 
-    def __init__(self, runner: Runner, inner: holding.Holding) -> None:
+    def __init__(self, runner: Runner, inner: guard_base.Holding) -> None:
         self._runner, self._inner = runner, inner
         self._earlier_cancellations = _cancellations()
 
@@ -98,11 +100,11 @@ class Holding:
         start_thread = green.starter()
 
         def call_back(name: str, lost: Lost) -> None:
-            with holding.logging_failure(name):
+            with guard_base.logging_failure(name):
                 callback(lost)
 
         def start(name: str, lost: Lost) -> None:
-            with holding.logging_failure(name):  # No thread can start while the program exits.
+            with guard_base.logging_failure(name):  # No thread can start while the program exits.
                 start_thread(lambda: call_back(name, lost))
 
         self._inner._on_loss(start)

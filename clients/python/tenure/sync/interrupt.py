@@ -17,8 +17,8 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from types import FrameType
 
-from .. import native, repeat, signals, timers
-from ..native import RLock, monotonic, original
+from ..runtime import native, repeat, signals, timers
+from ..runtime.native import RLock, monotonic, original
 from . import green
 
 #: Ignored by default, so a handler that does nothing does not change the program's behaviour.

@@ -13,9 +13,9 @@ import contextlib
 import math
 import weakref
 
-from .. import native, timers
-from ..link import Link
-from ..links import CONNECT_SECONDS_MAX, Links
+from ..connections.failover import CONNECT_SECONDS_MAX, Links
+from ..connections.link import Link
+from ..runtime import native, timers
 from .connection import Connection
 
 #: The most connections, and the most that open at one time.

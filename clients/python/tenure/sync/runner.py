@@ -12,14 +12,15 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar
 
-from .. import blocks, native, parking, signals
-from ..blocks import Block
-from ..call import DEADLINE_SECONDS
-from ..fork import process
-from ..grant import Grant
-from ..leadership import CLOSE_SECONDS, Leadership
-from ..links import CLOSED, inherited
+from ..connections.call import DEADLINE_SECONDS
+from ..connections.failover import CLOSED, inherited
+from ..elections.terms import CLOSE_SECONDS, Leadership
+from ..leases import blocks
+from ..leases.blocks import Block
+from ..leases.grant import Grant
 from ..outcome import Unavailable
+from ..runtime import native, parking, signals
+from ..runtime.fork import process
 from ..session import Session
 from . import green, shutdown
 from .deadline import Deadline

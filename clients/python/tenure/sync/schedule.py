@@ -6,9 +6,9 @@ import functools
 from collections.abc import Callable
 
 from .. import guard
-from ..exits import ExitFilter
 from ..outcome import Unavailable
-from ..schedule import Schedule
+from ..scheduling.exits import ExitFilter
+from ..scheduling.schedule import Schedule
 from . import shutdown
 from .guard import Guard
 from .runner import Runner

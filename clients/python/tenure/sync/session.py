@@ -11,20 +11,20 @@ from ssl import SSLContext
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from .. import guard, session, watch
-from ..arguments import Duration, check_parameters
-from ..call import DEADLINE_SECONDS
-from ..fork import Process, process
-from ..holding import Holding
-from ..namespace import DynamicNamespace
+from ..configuration.arguments import Duration, check_parameters
+from ..configuration.namespace import DynamicNamespace
+from ..configuration.settings import Endpoints
+from ..connections.call import DEADLINE_SECONDS
+from ..leases.guard_base import Holding
 from ..outcome import Unavailable
-from ..schedule import Schedule
-from ..settings import Endpoints
+from ..runtime.fork import Process, process
+from ..scheduling.schedule import Schedule
 from .deadline import limit_of, wait_limit
 from .election import Election
 from .guard import Guard, Guards, check_function
 from .runner import Runner, reject_event_loop
 from .schedule import run_schedule
-from .take import Take, prepare
+from .short_call import Take, prepare
 from .watch import Watcher
 
 Arguments = ParamSpec("Arguments")

@@ -13,10 +13,10 @@ import functools
 import select
 from collections.abc import Callable
 
-from .. import timers
-from ..call import DEADLINE_SECONDS, SentAttempt
-from ..grant import Grant
+from ..connections.call import DEADLINE_SECONDS, SentAttempt
+from ..leases.grant import Grant
 from ..outcome import TenureError, Verdict
+from ..runtime import timers
 from ..session import Session
 from . import shutdown
 from .connection import Connection

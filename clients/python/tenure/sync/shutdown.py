@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple, Protocol
 
-from .. import native, system, terminate
+from ..runtime import native, system, terminate
 from .green import exit_exception
 from .interrupt import raise_in
 

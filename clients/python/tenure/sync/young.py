@@ -6,11 +6,11 @@ from contextvars import Context, copy_context
 from typing import Any
 
 from ..belief import Belief, Lost
-from ..call import SentAttempt
-from ..claimer import Claimer
-from ..grant import Grant
+from ..connections.call import SentAttempt
 from ..guard import Guard
-from ..key import Key
+from ..leases.claimer import Claimer
+from ..leases.grant import Grant
+from ..leases.key import Key
 from ..outcome import TenureError
 from ..results import Fields
 

@@ -19,7 +19,7 @@ Modules:
 import importlib.util
 from collections.abc import Iterator
 
-from .. import access, tls
+from ..configuration import access, tls
 from .fakes import FakeGuard, FakeGuards, FakeSyncGuard, FakeSyncGuards
 from .firing import FiredRun
 from .server import Server

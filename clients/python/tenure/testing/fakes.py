@@ -5,13 +5,13 @@ import functools
 
 from .. import session, sync
 from ..belief import Belief, Lost
-from ..call import NEVER
-from ..channel import Channel
-from ..fork import Process, process
-from ..grant import Grant
+from ..connections.call import NEVER
+from ..connections.channel import Channel
 from ..guard import Guard, Guards
-from ..key import Key, Keys
+from ..leases.grant import Grant
+from ..leases.key import Key, Keys
 from ..results import Fields
+from ..runtime.fork import Process, process
 from ..sync.runner import Runner
 
 

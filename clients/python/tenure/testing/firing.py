@@ -5,9 +5,9 @@ import urllib.parse
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ..native import monotonic
 from ..outcome import Refused
 from ..results import Fields
+from ..runtime.native import monotonic
 
 POLL_SECONDS = 0.05
 #: An attempt is `lost` from the end of its lease until its report, which gets this many seconds.

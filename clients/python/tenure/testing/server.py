@@ -8,9 +8,10 @@ import os
 import urllib.parse
 from typing import Self
 
-from .. import kit, sync
-from ..arguments import Duration, seconds
-from ..namespace import from_environment
+from .. import sync
+from ..configuration import kit
+from ..configuration.arguments import Duration, seconds
+from ..configuration.namespace import from_environment
 from ..outcome import TenureError, refusal
 from ..results import Fields
 from ..session import Session

@@ -4,8 +4,8 @@ import contextlib
 import os
 import secrets
 
-from .. import pem
-from ..settings import endpoints_of
+from ..configuration import pem
+from ..configuration.settings import endpoints_of
 
 VARIABLE = "TENURE_TEST_SERVER"
 REMEDY = (

@@ -9,8 +9,8 @@ import time
 import freezegun
 import pytest
 import tenure
+from tenure.scheduling.zone import check_zone
 from tenure.testing import FakeGuard, FakeSyncGuard, Server
-from tenure.zone import check_zone
 
 TTL_SECONDS = 6
 module_level = tenure.sync.open()

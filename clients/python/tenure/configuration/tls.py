@@ -1,0 +1,241 @@
+"""Certificates for https endpoints, and the client's credential."""
+
+import _ssl
+import contextlib
+import ipaddress
+import logging
+import os
+import ssl
+from pathlib import Path
+
+from ..runtime import parking
+from ..runtime.refresh import Refreshed
+from . import access, pem
+from .access import AccessFile
+from .mistakes import warn_once
+from .tickets import ResumingContext
+
+#: The variables that the `tenure` binary reads, too.
+CA, CERT, KEY = "TENURE_CA", "TENURE_CERT", "TENURE_KEY"
+#: Variables with the client's credential, or with its file. Under `tenure run`, TENURE_TOKEN is the
+#: grant's token, a number and no secret.
+TOKEN_FILE, CREDENTIAL, TOKEN = "TENURE_TOKEN_FILE", "TENURE_CREDENTIAL", "TENURE_TOKEN"
+
+_log = logging.getLogger("tenure")
+
+
+def context(
+    ca: str | None = None, cert: str | None = None, key: str | None = None
+) -> ssl.SSLContext:
+    """A context for TLS 1.3 that trusts only the cluster's CA. Each argument is the path of a PEM
+    file; the default is the one in TENURE_CA, TENURE_CERT or TENURE_KEY. Without a CA file, it uses
+    the CA in TENURE_ACCESS_FILE. ValueError if a file is missing or unusable. A session checks the
+    files before each connection, and uses them if they have changed. Connections with the same
+    context resume each other's TLS sessions."""
+    return _context(ca or os.environ.get(CA) or access.from_environment(), cert, key)
+
+
+def default_context(file: AccessFile | None) -> ssl.SSLContext:
+    """Like `context()`, with an access file that is already read."""
+    return _context(os.environ.get(CA) or file, None, None)
+
+
+def has_certificate(tls: ssl.SSLContext | None) -> bool:
+    """Whether `context` has loaded a client certificate. `ssl` cannot tell for other contexts."""
+    return isinstance(tls, _FileContext) and bool(tls.files[1])
+
+
+def _context(ca: str | AccessFile | None, cert: str | None, key: str | None) -> ssl.SSLContext:
+    cert = cert or os.environ.get(CERT)
+    key = key or os.environ.get(KEY)
+    if not ca or (isinstance(ca, AccessFile) and not ca.ca):
+        raise ValueError(
+            f"an https endpoint needs the cluster's CA: give its file as ca, or as {CA}"
+        )
+    if bool(cert) != bool(key):
+        raise ValueError(
+            f"a certificate goes with its key: give both cert and key, or {CERT} and {KEY}, or neither"
+        )
+    for setting, path in {f"ca or {CA}": ca, f"cert or {CERT}": cert, f"key or {KEY}": key}.items():
+        pem.require_path(str(path), setting)
+    return _load((ca, cert, key))
+
+
+class _FileContext(ResumingContext):
+    """A context that remembers its files, to detect when they change. Changed files get a new
+    context, which has no session ticket."""
+
+    last_error: str | None = None
+    files: tuple[str | AccessFile, str | None, str | None]
+    stamps: list[tuple[int, int, int] | None]
+
+
+def renewed(tls: ssl.SSLContext | None) -> ssl.SSLContext | None:
+    """The context for the next connection: `tls` itself, or a new one if its files have changed.
+    The files can be unusable in the middle of a renewal. Then `tls` stays in use, and the cause is
+    logged once. Changes that a program made to `tls`, such as a revocation list, are not copied: a
+    program that needs them must make its own contexts."""
+    if not isinstance(tls, _FileContext) or tls.stamps == _stamps(tls.files):
+        return tls
+    try:
+        return _load(tls.files)
+    except ValueError as error:
+        # Reported once, and tried again each time: the cause may disappear without a change of the
+        # files.
+        if tls.last_error != str(error):
+            _log.warning(
+                "the changed certificates cannot be used; keeping the previous ones: %s", error
+            )
+            tls.last_error = str(error)
+        return tls
+
+
+def refresher(tls: ssl.SSLContext | None) -> Refreshed[ssl.SSLContext] | None:
+    """Runs `renewed` on a thread, so that a hung file blocks neither the loop nor a reconnect. None
+    if the context has no files."""
+    if not isinstance(tls, _FileContext):
+        return None
+    return Refreshed[ssl.SSLContext]("tenure-certificates", lambda last: renewed(last) or tls, tls)
+
+
+def _stamps(files: tuple[str | AccessFile | None, ...]) -> list[tuple[int, int, int] | None]:
+    def stamp(path: str) -> tuple[int, int, int] | None:
+        try:
+            found = os.stat(path)
+        except OSError:
+            return None
+        return found.st_ino, found.st_mtime_ns, found.st_size
+
+    return [stamp(one.path if isinstance(one, AccessFile) else one) for one in files if one]
+
+
+@parking.busy()
+def _load(files: tuple[str | AccessFile, str | None, str | None]) -> _FileContext:
+    ca, cert, key = files
+    made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)
+    # Record the files' state before reading them, so that the next check sees a concurrent change.
+    made.files, made.stamps = files, _stamps(files)
+    # The setter of `ssl` recurses without end if gevent has patched that module after our import.
+    vars(_ssl._SSLContext)["minimum_version"].__set__(made, ssl.TLSVersion.TLSv1_3)
+    _load_ca(made, ca)
+    if cert and key:
+        try:
+            with pem.readable(cert) as certificate, pem.readable(key) as private:
+                made.load_cert_chain(certificate, private, password=_no_password)
+            pem.warn_if_exposed(key)
+        except (OSError, ValueError, _EncryptedKeyError) as error:
+            raise ValueError(
+                f"the certificate {cert!r} with the key {key!r} cannot be used: {error}"
+            ) from error
+    return made
+
+
+def _load_ca(tls: ssl.SSLContext, ca: str | AccessFile) -> None:
+    if isinstance(ca, AccessFile):
+        text = ca.read_again().ca or ""
+        with contextlib.suppress(OSError, TypeError, ValueError):  # These can quote a PEM label.
+            tls.load_verify_locations(cadata=pem.repair(text, ca.path))
+            return
+        raise ValueError(f'{access.VARIABLE} {ca.path!r}: "ca" is not a valid PEM certificate')
+    try:
+        with pem.readable(ca) as path:
+            tls.load_verify_locations(path)
+    except (OSError, ValueError) as error:  # An ssl.SSLError is an OSError.
+        raise ValueError(f"the CA {ca!r} cannot be used: {error}") from error
+
+
+def is_guarded(address: str) -> bool:
+    """Whether no other machine can read the traffic: with TLS, or on this machine."""
+    host = address.partition("/")[0].rpartition(":")[0].strip("[]")
+    try:
+        return (
+            address.startswith("https://")
+            or host == "localhost"
+            or ipaddress.ip_address(host).is_loopback
+        )
+    except ValueError:
+        return False
+
+
+def token(given: str | None = None) -> str | None:
+    """The bearer token, or None. The sources are, in order: the argument, TENURE_CREDENTIAL,
+    TENURE_TOKEN_FILE and TENURE_TOKEN. Raises ValueError for a malformed token, without quoting
+    it."""
+    text, where = given, "the token"
+    if text is None and os.environ.get(CREDENTIAL):
+        text, where = os.environ[CREDENTIAL], f"the token in {CREDENTIAL}"
+    if text is None and (path := os.environ.get(TOKEN_FILE)):
+        pem.require_path(path, TOKEN_FILE)
+        found = FileToken(_read_token(path))
+        found.path = os.path.abspath(path)
+        return found
+    if text is None and pem.has_token(os.environ.get(TOKEN, "")):
+        text, where = os.environ[TOKEN], f"the token in {TOKEN}"
+    return None if text is None else pem.checked_token(text, where)
+
+
+def access_token(file: AccessFile) -> str:
+    """The token of an access file, which a session reads again."""
+    found = FileToken(file.token)
+    found.path = file.path
+    found.access = file
+    return found
+
+
+class FileToken(str):
+    """A token that remembers its file, which a session reads again."""
+
+    path: str
+    #: None for a token file.
+    access: AccessFile | None = None
+
+    def read_again(self) -> str:
+        """The file's current token. Raises ValueError if the file is unusable or half written."""
+        if Path(self.path).is_fifo():
+            raise ValueError("a pipe has its content only once")
+        try:
+            text = self.access.read_again().token if self.access else _read_token(self.path)
+            if pem.is_cut_off(text, self):
+                raise ValueError(f"the token in {self.path!r} is cut off: copy all of it")
+        except ValueError as error:
+            warn_once(f"keeping the previous token, because {error}")
+            raise
+        return text
+
+
+def _read_token(path: str) -> str:
+    where = f"the token in {path!r}"
+    return pem.checked_token(pem.read_secret(path, where), where)
+
+
+class _EncryptedKeyError(Exception):
+    pass
+
+
+# Without it, OpenSSL asks for a password on the terminal.
+def _no_password() -> str:
+    raise _EncryptedKeyError(
+        "the key is locked with a password: store it without one, with mode 0600"
+    )
+
+
+#: How a member rejects our certificate, and what is wrong with it.
+_ALERTS = {
+    "TLSV13_ALERT_CERTIFICATE_REQUIRED": f"it requires a client certificate: give cert and key, or {CERT} and {KEY}",
+    "TLSV1_ALERT_UNKNOWN_CA": "it does not know the CA that issued our certificate: use one from that cluster's client CA",
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "by the member's clock, our certificate has expired or is not yet valid: renew it",
+    "SSLV3_ALERT_BAD_CERTIFICATE": "it refuses our certificate: its log says more",
+    "WRONG_VERSION_NUMBER": "it does not speak TLS: if that is intended, use http:// instead of https://",
+}
+
+
+def cause(error: BaseException) -> str:
+    """Why a connection failed, and what to do."""
+    seen: BaseException | None = error
+    while seen is not None and not isinstance(seen, ssl.SSLError):
+        seen = seen.__cause__ or seen.__context__
+    if isinstance(seen, ssl.SSLCertVerificationError):
+        return f"its certificate is invalid: {seen.verify_message}"
+    if isinstance(seen, ssl.SSLError) and seen.reason in _ALERTS:
+        return _ALERTS[seen.reason]
+    return str(seen or error) or type(error).__name__
