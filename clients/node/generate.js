@@ -35,7 +35,7 @@ const RESPONSES = [
   "StartVerdict",
   "Welcome",
 ];
-// These are decimal strings in JSON. src/wire.ts converts them.
+// These are decimal strings in JSON. src/connections/wire.ts converts them.
 const BIGINT_FIELDS = /\/(token|revision|instance|seq)$/;
 
 const { openapi, info, components } = JSON.parse(

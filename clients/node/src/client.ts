@@ -1,42 +1,35 @@
-import { runUnder } from "./callback.js";
-import { type ConnectOptions, configure } from "./config.js";
+import { isLocked } from "./connections/problems.js";
+import { type Command, type Query, withQuery } from "./connections/wire.js";
 import { Election } from "./election.js";
-import { RefusedError, isLocked, usageError } from "./errors.js";
-import { lockAll } from "./group.js";
-import { HeldLease } from "./held.js";
-import type { Keeper } from "./keeper.js";
-import type { Job, Lease, LeaseGroup, Work } from "./lease.js";
-import { lock } from "./lock.js";
-import {
-  type OccurrenceResult,
-  type OnceEachOptions,
-  type OnceForOptions,
-  runOnceEach,
-  runOnceFor,
-} from "./occurrence.js";
-import { type OnceOptions, type OnceResult, runOnce } from "./once.js";
-import {
-  type CallOptions,
-  type LeaseOptions,
-  type LockOptions,
-  type PageOptions,
-  type RevokeOptions,
-  checkCallback,
-  checkKeys,
-  parseName,
-  parseTerms,
+import { RefusedError, usageError } from "./errors.js";
+import { runOnceEach, runOnceFor } from "./jobs/occurrence.js";
+import { runOnce } from "./jobs/once.js";
+import { Scheduler } from "./jobs/scheduler.js";
+import type { Job, Lease, LeaseGroup, ScheduledJob, Work } from "./lease.js";
+import { lockAll } from "./leases/group.js";
+import { HeldLease } from "./leases/held-lease.js";
+import type { Keeper } from "./leases/keeper.js";
+import { lock } from "./leases/lock.js";
+import { Session } from "./leases/session.js";
+import { watch } from "./leases/watch.js";
+import { runUnder } from "./leases/with-lock.js";
+import type { LeaseEvent, LeaseState, Schemas } from "./messages.js";
+import type {
+  CallOptions,
+  ConnectOptions,
+  LeaseOptions,
+  LockOptions,
+  OnceEachOptions,
+  OnceForOptions,
+  OnceOptions,
+  PageOptions,
+  RevokeOptions,
+  ScheduleOptions,
+  WatchOptions,
 } from "./options.js";
-import { type ScheduleOptions, type ScheduledJob, Scheduler } from "./schedule.js";
-import { Session } from "./session.js";
-import { type WatchOptions, watch } from "./watch.js";
-import {
-  type Command,
-  type LeaseEvent,
-  type LeaseState,
-  type Query,
-  type Schemas,
-  withQuery,
-} from "./wire.js";
+import type { OccurrenceResult, OnceResult } from "./results.js";
+import { checkCallback, checkKeys, parseName, parseTerms } from "./settings/arguments.js";
+import { configure } from "./settings/config.js";
 
 /** Returns a client once a member has responded. */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {

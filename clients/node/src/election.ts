@@ -1,21 +1,13 @@
-import { isDeepStrictEqual } from "node:util";
-import { now, sleepUntil } from "./clock.js";
-import { UsageError, hasCode, isTransient, problemOf } from "./errors.js";
-import { HeldLease } from "./held.js";
-import { type Health, type LeadOptions, Leadership } from "./lead.js";
+import { Leadership } from "./elections/leadership.js";
+import { leaderOf, observe } from "./elections/observer.js";
+import { UsageError } from "./errors.js";
 import type { Lease, Work } from "./lease.js";
-import { BACKOFF_MIN } from "./limits.js";
-import { lock } from "./lock.js";
-import { type CallOptions, type LeaseOptions, parseTerms } from "./options.js";
-import type { Session } from "./session.js";
-import { watch } from "./watch.js";
-import type { LeaseState } from "./wire.js";
-
-export interface Leader {
-  holder: string;
-  token: bigint;
-  value: string;
-}
+import { HeldLease } from "./leases/held-lease.js";
+import { lock } from "./leases/lock.js";
+import type { Session } from "./leases/session.js";
+import type { CallOptions, LeadOptions, LeaseOptions } from "./options.js";
+import type { Health, Leader } from "./results.js";
+import { parseTerms } from "./settings/arguments.js";
 
 /** A candidate or observer in the election for a lease. */
 export class Election {
@@ -134,47 +126,4 @@ export class Election {
       this.isBusy = false;
     }
   }
-}
-
-async function* observe(
-  session: Session,
-  name: string,
-  signal?: AbortSignal,
-): AsyncGenerator<Leader | null, void> {
-  using scope = session.scope(signal);
-  let last: Leader | null | undefined;
-  for (;;) {
-    try {
-      for await (const leader of follow(session, name, scope.signal)) {
-        if (!isDeepStrictEqual(leader, last)) yield (last = leader);
-      }
-    } catch (error) {
-      scope.signal.throwIfAborted();
-      if (!isTransient(error) && !hasCode(problemOf(error), "compacted", "index_ahead"))
-        throw error;
-      await sleepUntil(now() + BACKOFF_MIN, scope.signal);
-    }
-  }
-}
-
-/** Reads the leader now and after each change. */
-async function* follow(
-  session: Session,
-  name: string,
-  signal: AbortSignal,
-): AsyncGenerator<Leader | null> {
-  let state = await session.get(name, signal, { isWaiting: true });
-  yield leaderOf(state);
-  for await (const event of watch(session, { name, after: state.revision, signal })) {
-    if (event.revision <= state.revision) continue;
-    state = await session.get(name, signal, { isWaiting: true });
-    yield leaderOf(state);
-  }
-}
-
-/** Ignores an unconfirmed grant, whose holder may have died in the queue. */
-function leaderOf({ held }: LeaseState): Leader | null {
-  return held?.confirmed
-    ? { holder: held.holder.normalize(), token: held.token, value: held.value ?? "" }
-    : null;
 }

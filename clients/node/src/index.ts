@@ -1,10 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import "./symbols.js";
+import "./runtime/symbols.js";
 
 export { type Client, connect, open } from "./client.js";
-export type { ConnectOptions } from "./config.js";
-export type { Election, Leader } from "./election.js";
+export type { Election } from "./election.js";
 export {
   LeaseLostError,
   OtherClusterError,
@@ -15,24 +14,24 @@ export {
   UnknownOutcomeError,
   UsageError,
 } from "./errors.js";
-export type { Health, LeadOptions } from "./lead.js";
-export type { Job, Lease, LeaseGroup, ReleaseOptions, Work } from "./lease.js";
-export type {
-  OccurrenceOptions,
-  OccurrenceResult,
-  OnceEachOptions,
-  OnceForOptions,
-} from "./occurrence.js";
-export type { OnceOptions, OnceResult } from "./once.js";
+export { occurrenceKey } from "./jobs/keys.js";
+export type { Job, Lease, LeaseGroup, ReleaseOptions, ScheduledJob, Work } from "./lease.js";
+export type { LeaseEvent, LeaseState, Problem, Schemas } from "./messages.js";
 export type {
   CallOptions,
+  ConnectOptions,
   JobOptions,
+  LeadOptions,
   LeaseOptions,
   LockOptions,
+  OccurrenceOptions,
+  OnceEachOptions,
+  OnceForOptions,
+  OnceOptions,
   PageOptions,
   RevokeOptions,
+  ScheduleOptions,
+  Unit,
+  WatchOptions,
 } from "./options.js";
-export type { ScheduleOptions, ScheduledJob } from "./schedule.js";
-export { type Unit, occurrenceKey } from "./unit.js";
-export type { WatchOptions } from "./watch.js";
-export type { LeaseEvent, LeaseState, Problem, Schemas } from "./wire.js";
+export type { Health, Leader, OccurrenceResult, OnceResult } from "./results.js";

@@ -82,3 +82,6 @@ export interface LeaseGroup extends AsyncDisposable {
   /** Releases all leases. Rejects only if one was lost. */
   [Symbol.asyncDispose](): Promise<void>;
 }
+
+/** A `Job` that also gets the scheduled time of its occurrence. */
+export type ScheduledJob = (lease: Lease, key: string, scheduledAt: Date) => unknown;

@@ -1,9 +1,6 @@
-// The options of lock calls. They are checked at run time, because JavaScript has no type checker.
+// The options of the public calls.
 
-import { inspect } from "node:util";
-import { now } from "./clock.js";
-import { usageError } from "./errors.js";
-import { SLOTS_MAX, TTL_DEFAULT, TTL_MAX, TTL_MIN } from "./limits.js";
+import type { SecureContext } from "node:tls";
 
 export interface CallOptions {
   /** Aborts the call, which then rejects with the signal's reason. It does not end a held lease. */
@@ -61,81 +58,123 @@ export interface JobOptions extends LeaseOptions {
   stopMarginMs?: number;
 }
 
-/** Checked options, with their defaults. */
-export interface Terms extends LockOptions, JobOptions {
-  ttlMs: number;
-  /** The start of the call plus `timeoutMs`, or Infinity. */
-  waitEnd: number;
-  maxTimeMs?: number;
-  finishWithinMs?: number;
+/** Paths of PEM files, which are read for each new connection. */
+export interface TlsFiles {
+  /** The cluster's CA. Default: `TENURE_CA`. */
+  caFile?: string;
+  /** A client certificate. Default: `TENURE_CERT`. */
+  certFile?: string;
+  /** The certificate's key. Default: `TENURE_KEY`. */
+  keyFile?: string;
+}
+
+/**
+ * Without options, the client uses the same environment as the `tenure` command.
+ *
+ * The file in `TENURE_ACCESS_FILE` supplies the endpoints, the CA, the namespace and the token that
+ * nothing else sets. A client certificate replaces its token, unless it is in `secureContext`.
+ */
+export interface ConnectOptions extends TlsFiles {
+  /**
+   * Members of one cluster: `HOST:PORT`, or `https://HOST:PORT` for TLS. Behind a proxy, a path
+   * prefix may follow. Default: `TENURE_ENDPOINTS`, or else `127.0.0.1:7400`.
+   */
+  endpoints?: string | readonly string[];
+  /** The namespace of all leases of this client. Default: `TENURE_NAMESPACE`, or else `default`. */
+  namespace?: string;
+  /**
+   * The name that readers of a lease see. Default: `TENURE_HOLDER`, or else the name of a `unit` credential,
+   * or else `HOST:PID:RANDOM`.
+   */
+  holder?: string;
+  /** A bearer token. Default: the first of `TENURE_CREDENTIAL`, `TENURE_TOKEN_FILE`, `TENURE_TOKEN`. */
+  credential?: string;
+  /** Replaces `caFile`, `certFile` and `keyFile`. */
+  secureContext?: SecureContext;
+  /** Limits each call that does not wait for a lease. Default: 5,000. */
+  requestTimeoutMs?: number;
+}
+
+/** With neither `name` nor `prefix`, the watch covers the whole namespace. */
+export interface WatchOptions extends CallOptions {
+  name?: string;
+  prefix?: string;
+  /** The revision after which events begin. Take it from `get` or `list`. */
+  after: bigint;
+}
+
+export interface LeadOptions extends Omit<JobOptions, "timeoutMs" | "signal"> {
+  /** Shuts `lead` down. */
+  signal?: AbortSignal;
+  /**
+   * If the work fails by itself, `lead` releases the lease, pauses this long, and campaigns again.
+   * By default, `lead` rejects with the work's error.
+   */
   restartAfterMs?: number;
-  /** The call is a campaign. */
-  standby?: boolean;
-  /** The caller holds another lease while it waits, so this call goes before those that begin. */
-  isUnderway?: boolean;
 }
 
-/** `extra` lists the valid options besides those of `LeaseOptions`. */
-export function parseTerms(options: Partial<Terms>, ...extra: string[]): Terms {
-  checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", "independent", ...extra]);
-  const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots, stopMarginMs = 0 } = options;
-  if (!isInRange(ttlMs, TTL_MIN, TTL_MAX)) {
-    const remedy = `use 1000 to ${TTL_MAX} milliseconds; a namespace can lower the minimum to ${TTL_MIN}`;
-    throw usageError(`ttlMs ${inspect(ttlMs)} is out of range: ${remedy}`, "bad_ttl");
-  }
-  if (options.signal && !("aborted" in Object(options.signal))) {
-    throw usageError("signal must be an AbortSignal, such as controller.signal");
-  }
-  checkRange("timeoutMs", timeoutMs, 0, Infinity);
-  checkRange(`with ttlMs ${ttlMs}, stopMarginMs`, stopMarginMs, 0, ttlMs / 2);
-  checkRange("maxTimeMs", options.maxTimeMs ?? Infinity, 1, Infinity);
-  if (slots !== undefined) checkRange("slots", slots, 1, SLOTS_MAX);
-  return {
-    ...options,
-    ttlMs: Math.round(ttlMs),
-    holder: holder === undefined ? undefined : parseName("holder", holder),
-    waitEnd: now() + timeoutMs,
-  };
+export interface OnceOptions extends JobOptions {
+  /** Runs start at least 90% of this time apart: 1 s to 366 days. */
+  periodMs: number;
+  /** Treats the job as done for this period even if it throws, unless it was aborted. */
+  countFailures?: boolean;
 }
 
-/** Whether the call may start another wait. */
-export function canWait({ timeoutMs, waitEnd }: Terms): boolean {
-  return timeoutMs !== 0 && now() < waitEnd;
+/**
+ * The interval of a schedule. Days, ISO weeks and months are local (`TZ`). A number is a duration in
+ * milliseconds: whole seconds that divide 24 hours. Durations count from midnight UTC. `minute`
+ * and `hour` are durations too.
+ */
+export type Unit = "minute" | "hour" | "day" | "week" | "month" | number;
+
+export interface OccurrenceOptions extends JobOptions {
+  /**
+   * How long the cluster remembers that the occurrence is done: 1 s to 366 days. If this time, or
+   * its default, exceeds the namespace's limit for the cooldown of a release, the job does not
+   * start, and the call rejects with a `UsageError`.
+   */
+  rememberMs?: number;
+  /**
+   * Records the occurrence as done before the job starts. No failure or crash then repeats the job,
+   * but the job may never run.
+   */
+  atMostOnce?: boolean;
+  /** Treats the occurrence as done even if the job throws, unless it was aborted. */
+  countFailures?: boolean;
+  /**
+   * Aborts `lease.signal` this long after the job's start, and warns. The leases stay held until the
+   * job ends. The run then fails with a `TimedOutError`, and the next caller repeats it.
+   */
+  maxTimeMs?: number;
 }
 
-/** Rejects unknown options: a misspelled `ttl` or `timeout` would silently get its default. */
-export function checkKeys(options: unknown, known: readonly string[]): void {
-  const remedy = `the options are ${known.join(", ")}`;
-  if (typeof options !== "object" || options === null) {
-    throw usageError(`expected an object of options, but got ${typeof options}: ${remedy}`);
-  }
-  const unknown = Object.keys(options).find((key) => !known.includes(key));
-  if (unknown) throw usageError(`unknown option "${unknown}": ${remedy}`);
+export interface OnceEachOptions extends OccurrenceOptions {
+  unit: Unit;
 }
 
-export function checkRange(what: string, value: unknown, min: number, max: number): void {
-  if (!isInRange(value, min, max)) {
-    throw usageError(`${what} must be a number from ${min} to ${max}, not ${inspect(value)}`);
-  }
+export interface OnceForOptions extends OccurrenceOptions {
+  /** Names the occurrence, such as a version or an order id. */
+  key: string;
 }
 
-export function checkCallback(work: unknown): void {
-  if (typeof work !== "function") {
-    throw usageError(
-      `expected a function, but got ${typeof work}: pass the callback last, after the options`,
-    );
-  }
-}
-
-/** Returns the name in Unicode NFC, as the cluster compares it. */
-export function parseName(what: string, name: unknown): string {
-  if (typeof name === "string" && /^\P{Surrogate}+$/u.test(name)) return name.normalize();
-  throw usageError(
-    `the ${what} must be a string of 1 to 256 bytes in UTF-8, not ${inspect(name)}`,
-    "bad_name",
-  );
-}
-
-function isInRange(value: unknown, min: number, max: number): boolean {
-  return typeof value === "number" && value >= min && value <= max;
+export interface ScheduleOptions extends Omit<OccurrenceOptions, "timeoutMs" | "rememberMs"> {
+  /** A cron expression, such as `0 3 * * *` or `@daily`. */
+  cron: string;
+  /** The time zone of `cron`, such as `Europe/London` or `UTC`. */
+  zone: string;
+  /** The latest missed occurrence still runs if it is at most this old. Default: one hour. */
+  catchUpMs?: number;
+  /**
+   * How many attempts of an occurrence may fail or time out, on all replicas together. Without it,
+   * each replica tries once. Excludes `atMostOnce` and `countFailures`. Needs cluster version 12.
+   */
+  attempts?: number;
+  /** With `attempts`: the pause after the first failure. It then doubles. Default: 10,000. */
+  retryAfterMs?: number;
+  /** How long a running job may continue at a shutdown: at most a day. Default: 0. */
+  finishWithinMs?: number;
+  /** Adds the first 200 bytes of an error's message, which can hold secrets, to its report. */
+  reportMessages?: boolean;
+  /** Shuts `schedule` down. */
+  signal?: AbortSignal;
 }

@@ -2,23 +2,21 @@
 
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import "./symbols.js";
-import { spawn } from "node:child_process";
-import { createRequire } from "node:module";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { ATTACH_REMEDY, type ServerHandle, attach, attachError } from "./attach.js";
+import "./runtime/symbols.js";
 import { Client } from "./client.js";
-import { type ConnectOptions, configure, parseEndpoints } from "./config.js";
 import { UsageError } from "./errors.js";
-import { type FiredRun, fire } from "./fire.js";
-import { testServers } from "./isolation.js";
-import { FIRE_TIMEOUT_DEFAULT } from "./limits.js";
-import { checkKeys, parseName } from "./options.js";
-import { isContent } from "./secrets.js";
-import { Session } from "./session.js";
+import { Session } from "./leases/session.js";
+import type { ConnectOptions } from "./options.js";
+import { FIRE_TIMEOUT_DEFAULT } from "./runtime/limits.js";
+import { checkKeys, parseName } from "./settings/arguments.js";
+import { configure } from "./settings/config.js";
+import { parseEndpoints } from "./settings/endpoints.js";
+import { testServers } from "./settings/isolation.js";
+import { attach, attachError } from "./testing/attach.js";
+import { type FiredRun, fire } from "./testing/fire.js";
+import { launch, packagedServer } from "./testing/launch.js";
 
-export { FakeLease } from "./fake.js";
+export { FakeLease } from "./testing/fake-lease.js";
 export type { FiredRun };
 
 const SECURITY_VARIABLES = [
@@ -171,51 +169,4 @@ async function takeAway(operator: Client, name: string): Promise<void> {
     );
   }
   await operator.revoke(name, held.token, { now: true, why: "lost in a test" });
-}
-
-/** The program of `tenure-server`, if the project in the working directory has that package. */
-function packagedServer(): string | undefined {
-  try {
-    return createRequire(join(process.cwd(), "package.json")).resolve("tenure-server/bin/tenure");
-  } catch {
-    return undefined;
-  }
-}
-
-async function launch(binary: string): Promise<ServerHandle> {
-  if (isContent(binary)) throw new UsageError("TENURE_BIN must be the path of a program");
-  const child = spawn(binary, ["test-server"]);
-  let log = "";
-  child.stderr.on("data", (chunk: Buffer) => (log = (log + chunk.toString()).slice(-2000)));
-  child.on("error", (error) => (log += error.message));
-  child.stdin.on("error", () => {}); // The server may have ended already.
-  const resume = (): void => void child.kill("SIGCONT");
-  // The server ends with its stdin, and so with this process, but only if it runs.
-  process.on("exit", resume);
-  const closed = new Promise((resolve) => child.on("close", resolve)).then(() => {
-    process.off("exit", resume);
-  });
-  const endpoint = await new Promise<string | void>((resolve) => {
-    void closed.then(resolve);
-    createInterface(child.stdout).on("line", (line) => {
-      if (line.startsWith("listening on ")) resolve(line.slice("listening on ".length));
-    });
-  });
-  if (!endpoint && process.platform === "win32") {
-    throw new UsageError(
-      `no test server was started, because Windows has no server program: ${ATTACH_REMEDY}`,
-    );
-  }
-  if (!endpoint) {
-    throw new UsageError(
-      `cannot start \`${binary} test-server\`: ${log.trim()}. Install the package ` +
-        "tenure-server in the working directory, put a current tenure binary on PATH, or set " +
-        "TENURE_BIN to its path. TENURE_BIN takes precedence",
-    );
-  }
-  const end = (): Promise<void> => {
-    child.stdin.end();
-    return closed;
-  };
-  return { endpoint, stop: () => void child.kill("SIGSTOP"), resume, end };
 }

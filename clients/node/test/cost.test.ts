@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import os from "node:os";
 import { after, afterEach, describe, mock } from "node:test";
 import { type Lease, LeaseLostError } from "tenure-client";
-import { exactNow } from "../dist/node/clock.js";
+import { exactNow } from "../dist/node/runtime/clock.js";
 import { suspendUnnoticed } from "./network.js";
 import { LONG, start, testsOn } from "./servers.js";
 

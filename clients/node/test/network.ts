@@ -14,7 +14,7 @@ import os from "node:os";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import type { ConnectOptions } from "tenure-client";
-import { exactNow } from "../dist/node/clock.js";
+import { exactNow } from "../dist/node/runtime/clock.js";
 import { PATIENCE, type Servers } from "./servers.js";
 
 /** Advances the client's clock, as a suspend of the machine does. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { it } from "node:test";
-import type { Connection } from "../dist/node/connection.js";
-import { ConnectionPool } from "../dist/node/connections.js";
-import { IDLE_MAX } from "../dist/node/limits.js";
+import type { Connection } from "../dist/node/connections/http.js";
+import { ConnectionPool } from "../dist/node/connections/connection-pool.js";
+import { IDLE_MAX } from "../dist/node/runtime/limits.js";
 
 it("a full pool closes an older connection to keep a new one", () => {
   const dial = () => Promise.reject(new Error("no request waits"));

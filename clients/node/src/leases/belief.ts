@@ -1,0 +1,22 @@
+import type { Success } from "../connections/call.js";
+import type { Grant } from "../connections/wire.js";
+import { RATE_MIN } from "../runtime/clock.js";
+import { discountDrift } from "../runtime/limits.js";
+
+/** The time in which the client may act as the holder of a grant. */
+export interface Belief {
+  grant: Grant;
+  safeUntil: number;
+  extendAt: number;
+}
+
+/** Counts from the send time, because the grant may have started as soon as the request arrived. */
+export function beliefOf({ response: grant, sentAt }: Success<Grant>, stopMarginMs = 0): Belief {
+  const hold = grant.confirmed ? Math.min(grant.hold_ms, discountDrift(grant.ttl_ms)) : 0;
+  const isPlausible = grant.extend_after_ms > 0 && grant.extend_after_ms <= (hold * 2) / 3;
+  const safeUntil = sentAt + hold * RATE_MIN;
+  const advised = sentAt + (isPlausible ? grant.extend_after_ms : grant.ttl_ms / 3);
+  // An extend and its first retry must fit in before a stop margin begins.
+  const latest = stopMarginMs > 0 ? safeUntil - stopMarginMs - grant.ttl_ms / 4 : Infinity;
+  return { grant, safeUntil, extendAt: Math.min(advised, latest) };
+}

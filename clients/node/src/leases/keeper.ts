@@ -1,0 +1,235 @@
+import { errorFor, isGone, problemOf, refusalOf } from "../connections/problems.js";
+import type { Grant } from "../connections/wire.js";
+import { LeaseLostError, RefusedError } from "../errors.js";
+import type { Problem } from "../messages.js";
+import type { Signal } from "../runtime/abort.js";
+import { exactNow, now, sleepUntil } from "../runtime/clock.js";
+import { BACKOFF_MIN, PAUSE_EVIDENCE } from "../runtime/limits.js";
+import { Scope } from "../runtime/scope.js";
+import { warn } from "../runtime/warnings.js";
+import { Overrun } from "./after-close.js";
+import type { Belief } from "./belief.js";
+import type { Claimant, ExtendOptions } from "./claimant.js";
+import { Releaser } from "./releaser.js";
+
+/** How the holder gives up a grant. Without fields, it is a plain release. */
+export interface Handover {
+  successor?: string;
+  /** Returns the cooldown in milliseconds, whenever a release is sent. */
+  cooldown?: () => number;
+  /** The cooldown records a job's run, so the result waits through an outage. */
+  isRecord?: boolean;
+  /** Ends that wait. */
+  caller?: AbortSignal;
+}
+
+/** Extends one confirmed grant, tracks the belief in it, and ends it. */
+export class Keeper {
+  readonly grant: Grant;
+  readonly since = now();
+  /** Aborts when belief ends. */
+  readonly scope = new Scope();
+  /** Aborts when the client learns of a revoke, or when belief ends. */
+  readonly ending = new Scope(this.scope);
+  /** When belief has ended. */
+  endedAt = Infinity;
+  /** Whether a loss starts the release. Otherwise the release waits for `giveUp`. */
+  releasesOnLoss = true;
+  #belief: Belief;
+  /** Why belief has ended. It never begins again. */
+  #reason: Error | undefined;
+  /** The refusal of the last extend, if any. */
+  #refusal: Problem | undefined;
+  /** Why the current keep-alive has not succeeded. Undefined until it starts. */
+  #fault: string | undefined;
+  /** Whether a warning has reported a loss or a revoke. */
+  #hasWarned = false;
+  /** The outcome of the release or transfer. */
+  #result: Promise<void> | undefined;
+  /** The lease whose loss ends belief in this one. */
+  #marker: Keeper | undefined;
+  /** Set once the release or transfer has started, or is not needed. */
+  #releaser: Releaser | undefined;
+  /** Set if the work under this lease has outlasted `close`. It replaces `#releaser`. */
+  #overrun: Overrun | undefined;
+
+  constructor(
+    readonly claimant: Claimant,
+    belief: Belief,
+  ) {
+    this.grant = belief.grant;
+    this.#belief = belief;
+    this.scope.checkOnRead(() => this.check());
+    this.ending.checkOnRead(() => this.check());
+    if (claimant.terms.slots) claimant.session.heldSlots.set(this.grant.name, this.grant.token);
+    claimant.session.cluster.roster.holds += 1;
+    void claimant.session.track(this.#keepAlive());
+  }
+
+  /** Ends belief if it has expired or the client is closed. Returns whether the lease is held. */
+  check(): boolean {
+    if (this.#reason) return false;
+    if (exactNow() >= this.#belief.safeUntil)
+      this.#end(this.#refusal ? this.#loss(this.#refusal) : this.reportUnextended(this.safeUntil));
+    else if (this.claimant.session.open.signal.aborted) this.#end(this.#loss("closed"));
+    else if (this.#marker) this.#checkMarker(this.#marker);
+    return !this.#reason;
+  }
+
+  /** Whether the lease has ended, or was revoked and is about to end. */
+  get isEnding(): boolean {
+    return this.ending.aborted;
+  }
+
+  get safeUntil(): number {
+    return this.#belief.safeUntil;
+  }
+
+  /** Why the lease was lost, if it was. */
+  get loss(): LeaseLostError | undefined {
+    return !this.check() && this.#reason instanceof LeaseLostError ? this.#reason : undefined;
+  }
+
+  /**
+   * Warns that no extend has succeeded by `deadline`, and returns the error that says why. `overdue`
+   * is this lease or its marker.
+   */
+  reportUnextended(deadline: number, overdue: Keeper = this): LeaseLostError {
+    const causes = [];
+    if (overdue.#fault) causes.push(`the last extend: ${overdue.#fault}`);
+    if (!overdue.#fault || now() - deadline > PAUSE_EVIDENCE)
+      causes.push("the event loop was blocked, or the process was paused");
+    return this.#loss("unheard", causes.join("; "));
+  }
+
+  /** Treats a revoke or the loss of `marker` as one of this lease. */
+  follow(marker: Keeper): void {
+    this.#marker = marker;
+    marker.scope.signal.addEventListener("abort", () => this.check());
+    marker.ending.signal.addEventListener("abort", () => {
+      if (marker.check()) this.ending.abort(marker.ending.signal.reason);
+    });
+  }
+
+  async extend(deadline: number, signal: Signal, options: ExtendOptions): Promise<void> {
+    try {
+      const belief = await this.claimant.extend(
+        this.grant,
+        Math.min(deadline, this.safeUntil),
+        signal,
+        options,
+      );
+      if (this.check() && belief.safeUntil > this.safeUntil) this.#belief = belief;
+      this.#fault = undefined;
+    } catch (error) {
+      const problem = problemOf(error);
+      if (problem) this.notify(problem);
+      throw isGone(problem) ? this.scope.signal.reason : error;
+    }
+  }
+
+  /** Acts on what the cluster has reported about the grant. */
+  notify(problem: Problem): void {
+    if (!this.check()) return;
+    if (isGone(problem)) this.#end(this.#loss(problem));
+    if (problem.code !== "ending") return;
+    this.#warnOnce(`lease "${this.grant.name}" is ending (revoked): ${problem.message}`);
+    this.ending.abort(errorFor(problem));
+  }
+
+  async giveUp(handover: Handover = {}): Promise<void> {
+    if (this.check())
+      this.#end(
+        new DOMException(`lease "${this.grant.name}" was released`, "AbortError"),
+        handover,
+      );
+    if (this.#overrun) await this.#overrun.end();
+    else if (!this.#releaser) this.#letGo({});
+    if (this.#reason instanceof LeaseLostError) throw this.#reason;
+    await this.#result;
+    if (this.#releaser?.cooldownError) throw this.#releaser.cooldownError;
+  }
+
+  async #keepAlive(): Promise<void> {
+    using scope = new Scope(this.scope, this.claimant.session.open);
+    let retryAt = -Infinity;
+    while (this.check()) {
+      const due = Math.max(this.#belief.extendAt, retryAt);
+      if (now() < due) {
+        await sleepUntil(Math.min(due, this.safeUntil), scope);
+        continue;
+      }
+      this.#fault ??= "no response in time";
+      const onFault = (fault: string): void => void (this.#fault = fault);
+      const options = { isKeepAlive: !this.#refusal, onFault };
+      this.#refusal = await this.extend(Infinity, scope, options).then(() => undefined, refusalOf);
+      if (this.#refusal && this.#refusal.code !== "unauthenticated") {
+        retryAt = Infinity;
+      } else if (this.#belief.extendAt <= now()) {
+        retryAt = now() + Math.min(this.claimant.terms.ttlMs / 8, BACKOFF_MIN);
+      }
+    }
+  }
+
+  #checkMarker({ loss }: Keeper): void {
+    // Reading the marker's loss can run its listener, which has then ended belief.
+    if (loss && !this.#reason) this.#end(loss);
+  }
+
+  #end(reason: Error, handover?: Handover): void {
+    this.#reason = reason;
+    this.endedAt = Math.min(now(), this.safeUntil);
+    if (handover || this.releasesOnLoss) this.#letGo(handover ?? {});
+    else if (reason instanceof LeaseLostError && reason.why === "closed")
+      this.#overrun = new Overrun(this.claimant, this.#belief);
+    this.scope.abort(reason);
+  }
+
+  #letGo(handover: Handover): void {
+    const releaser = (this.#releaser = new Releaser(this.claimant, this.grant, handover.cooldown));
+    const isOver = isGone(problemOf(this.#reason)) && this.#reason !== this.#marker?.loss;
+    // The request leaves in a later microtask, after the signal's listeners have run.
+    if (!isOver) this.#result = this.#handOver(releaser, handover);
+    void this.claimant.session.track(this.#cleanUp(releaser));
+  }
+
+  async #handOver(releaser: Releaser, { successor, isRecord, caller }: Handover): Promise<void> {
+    try {
+      if (successor) await this.claimant.transfer(this.grant, successor);
+      else await (isRecord ? releaser.persist(caller) : releaser.release());
+    } catch (error) {
+      const refusal = error instanceof RefusedError && error.problem;
+      throw refusal && isGone(refusal) ? this.#loss(refusal) : error;
+    }
+  }
+
+  async #cleanUp(releaser: Releaser): Promise<void> {
+    const { doubtUntil } = this.claimant;
+    // An attempt that expired while we held the lease cannot have won a second grant.
+    const mayHaveStray = doubtUntil !== -Infinity && doubtUntil > Math.min(now(), this.safeUntil);
+    try {
+      await this.#result;
+    } catch (error) {
+      if (!isGone(problemOf(error)))
+        await this.claimant.session.janitor.insist(() => releaser.release());
+    }
+    const { name, token } = this.grant;
+    const { session, terms } = this.claimant;
+    session.cluster.roster.holds -= 1;
+    if (session.heldSlots.get(name) === token) session.heldSlots.delete(name);
+    const requested = terms.slots ? name.slice(0, name.lastIndexOf("/")) : name;
+    if (mayHaveStray) await this.claimant.releaseStrayGrant(requested);
+  }
+
+  /** Returns the error for a loss. Warns of it, unless the program has caused it. */
+  #loss(reason: Problem | "closed" | "unheard", cause?: string): LeaseLostError {
+    const loss = new LeaseLostError(this.grant.name, this.grant.token, reason, cause);
+    if (reason !== "closed") this.#warnOnce(loss.message);
+    return loss;
+  }
+
+  #warnOnce(message: string): void {
+    if (!this.#hasWarned) warn("TENURE_LEASE_LOST", message);
+    this.#hasWarned = true;
+  }
+}

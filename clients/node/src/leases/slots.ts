@@ -1,0 +1,42 @@
+// The background reads of a lock call on a pool.
+
+import type { GrantId } from "../connections/wire.js";
+import type { LeaseState } from "../messages.js";
+import { RATE_MIN, exactNow } from "../runtime/clock.js";
+import { EFFECT_MARGIN, discountDrift } from "../runtime/limits.js";
+import { warn } from "../runtime/warnings.js";
+import type { Session } from "./session.js";
+
+/** Warns, once for each pool, if the first slot beyond the pool is held. */
+export async function checkPoolSize(session: Session, pool: string, slots: number): Promise<void> {
+  // The warning is only advice, so the read needs no quorum.
+  const path = session.leasePath(`${pool}/${slots}`) + "?stale=true";
+  const { name, held } = await session.read<LeaseState>(path, session.cleanup.signal);
+  if (!held || session.warnedPools.has(pool)) return;
+  session.warnedPools.add(pool);
+  warn(
+    "TENURE_POOL_SIZE",
+    `this call gives pool "${pool}" the size ${slots}, but "${held.holder}" holds "${name}": ` +
+      "give all callers the same number of slots",
+  );
+}
+
+/**
+ * Reads the slots that a call may have won. Omits those that are older than the call, or that another
+ * call has returned. Otherwise each timeout on a full pool would try to release every slot.
+ */
+export async function findPossibleSlots(
+  session: Session,
+  pool: string,
+  call: { holder: string; beganAt: number },
+): Promise<GrantId[]> {
+  const filter = { prefix: `${pool}/`, holder: call.holder };
+  const { leases } = await session.list(filter, session.cleanup.signal);
+  const ageMax = (exactNow() - call.beganAt) / RATE_MIN + EFFECT_MARGIN;
+  const slots = [];
+  for (const { name, held } of leases) {
+    if (!held || discountDrift(held.held_for_ms ?? 0) > ageMax) continue;
+    if (session.heldSlots.get(name) !== held.token) slots.push({ name, token: held.token });
+  }
+  return slots;
+}

@@ -1,0 +1,173 @@
+import { usageError } from "../errors.js";
+import type { ConnectOptions } from "../options.js";
+import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "../runtime/limits.js";
+import { messageOf } from "../runtime/thrown.js";
+import { type AccessFile, loadAccessFile } from "./access-file.js";
+import { checkKeys, checkRange, parseName } from "./arguments.js";
+import {
+  type TlsSource,
+  type TokenSource,
+  followToken,
+  loadToken,
+  reloadingTls,
+} from "./credentials.js";
+import {
+  type Endpoint,
+  endpointsIn,
+  followEndpoints,
+  parseEndpoints,
+  rejectExposed,
+} from "./endpoints.js";
+import { warnIfUnprocessed, warnOfMisspellings } from "./misspellings.js";
+import { Refreshed } from "./refreshed.js";
+import { isSecret } from "./secrets.js";
+
+/** The checked configuration of a client. */
+export interface Settings {
+  members: MemberSource;
+  /** The endpoints come from the environment or the default, and not from the program. */
+  isImplicit: boolean;
+  /** The namespace, unless the program has named it. */
+  implicitNamespace?: string;
+  namespace: string;
+  /** The holder from the options or the environment. */
+  holder: string | undefined;
+  /** The request timeout. */
+  timeoutMs: number;
+}
+
+/** Where the members are, and how the client authenticates. */
+export interface MemberSource {
+  /** Not empty. */
+  endpoints: Endpoint[];
+  /** Set if the endpoints come from an access file. */
+  updates?: Refreshed<Endpoint[]>;
+  token?: TokenSource;
+  /** For the endpoints that use TLS. */
+  tls?: TlsSource;
+}
+
+const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
+  "endpoints",
+  "namespace",
+  "holder",
+  "credential",
+  "caFile",
+  "certFile",
+  "keyFile",
+  "secureContext",
+  "requestTimeoutMs",
+];
+
+/**
+ * White space at either end, a path segment `.` or `..`, an invisible character, or U+FFFD, which
+ * Node.js substitutes for bytes that are not UTF-8.
+ */
+const BAD_NAME =
+  /^\s|\s$|(^|\/)\.\.?(\/|$)|[\p{Cc}\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufffd]/u;
+
+export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Settings {
+  checkKeys(options, CONNECT_OPTIONS);
+  warnOfMisspellings(env);
+  const access = loadAccessFile(env.TENURE_ACCESS_FILE);
+  const {
+    namespace = defaultNamespace(env, access),
+    holder = nameIn(env, "TENURE_HOLDER", NAME_MAX),
+    requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
+  } = options;
+  checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
+  if (options.namespace === undefined && env.TENURE_NAMESPACE) warnIfUnprocessed(namespace);
+  return {
+    namespace: parseName("namespace", namespace),
+    holder: holder === undefined ? undefined : parseName("holder", holder),
+    timeoutMs: requestTimeoutMs,
+    members: configureMembers(options, env, access),
+    isImplicit: options.endpoints == null,
+    implicitNamespace: options.namespace === undefined ? namespace : undefined,
+  };
+}
+
+function defaultNamespace(env: NodeJS.ProcessEnv, access?: AccessFile): string {
+  const variable = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX);
+  if (access?.namespace === undefined) return variable ?? "default";
+  const { source, namespace } = access;
+  if (!isName(namespace, NAMESPACE_MAX)) {
+    throw usageError(`${source}: "namespace" is not a valid name`, "bad_name");
+  }
+  if (variable === undefined || variable === namespace) return namespace;
+  throw usageError(
+    `TENURE_NAMESPACE is "${variable}", but ${source} has the namespace "${namespace}": ` +
+      "unset one of the variables",
+  );
+}
+
+function isName(value: string, sizeMax: number): boolean {
+  return value !== "" && Buffer.byteLength(value) <= sizeMax && !BAD_NAME.test(value);
+}
+
+function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): string | undefined {
+  const value = env[variable];
+  if (value === undefined) return undefined;
+  const size = Buffer.byteLength(value);
+  // An empty value is often a failed substitution. With the default namespace instead, this program
+  // could run beside the holder in the intended one.
+  if (isName(value, sizeMax)) return value;
+  // A long value may be a misplaced secret.
+  const shown = size <= sizeMax && !isSecret(value) ? JSON.stringify(value) : `${size} bytes long`;
+  throw usageError(
+    `${variable} is ${shown}: give 1 to ${sizeMax} bytes of UTF-8 without ` +
+      'surrounding white space, invisible characters or the segments "." and "..", or unset it',
+    "bad_name",
+  );
+}
+
+function configureMembers(
+  options: ConnectOptions,
+  env: NodeJS.ProcessEnv,
+  access?: AccessFile,
+): MemberSource {
+  try {
+    const list = options.endpoints ?? (env.TENURE_ENDPOINTS || undefined);
+    const field = list === undefined ? access?.endpoints : undefined;
+    const endpoints = field
+      ? endpointsIn(field.source, field.first)
+      : parseEndpoints(String(list ?? "127.0.0.1:7400"));
+    const { certFile = env.TENURE_CERT, secureContext } = options;
+    const hasCertificate = Boolean(certFile) && !secureContext;
+    let token = loadToken(options.credential, env);
+    if (access && !hasCertificate) token ??= followToken(access.token);
+    if (token) rejectExposed(endpoints);
+    const tls = tlsSource(options, env, endpoints, access);
+    return {
+      endpoints,
+      updates: field && followEndpoints(field, endpoints),
+      token,
+      tls,
+    };
+  } catch (error) {
+    throw usageError(messageOf(error));
+  }
+}
+
+function tlsSource(
+  options: ConnectOptions,
+  env: NodeJS.ProcessEnv,
+  endpoints: Endpoint[],
+  access?: AccessFile,
+): TlsSource | undefined {
+  const {
+    caFile = env.TENURE_CA,
+    certFile = env.TENURE_CERT,
+    keyFile = env.TENURE_KEY,
+    secureContext,
+  } = options;
+  if (endpoints.some((endpoint) => endpoint.usesTls)) {
+    return secureContext
+      ? Refreshed.of(secureContext)
+      : reloadingTls({ caFile, certFile, keyFile }, access?.ca);
+  }
+  if (secureContext || caFile || certFile || keyFile) {
+    throw new Error("certificates are set, but no endpoint uses TLS: add https://, or unset them");
+  }
+  return undefined;
+}

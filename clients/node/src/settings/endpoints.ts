@@ -1,0 +1,81 @@
+// Parses the endpoints of a cluster, and follows those of an access file.
+
+import { isIPv4 } from "node:net";
+import { messageOf } from "../runtime/thrown.js";
+import { warnOnce } from "../runtime/warnings.js";
+import type { Field } from "./credentials.js";
+import { Refreshed } from "./refreshed.js";
+import { isSecret } from "./secrets.js";
+
+export interface Endpoint {
+  text: string;
+  host: string;
+  port: number;
+  /** Empty, or a path such as `/tenure`, which precedes the path of each request. */
+  prefix: string;
+  usesTls: boolean;
+}
+
+const ENDPOINT =
+  /^(?:(?:http|ws)(s)?:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d+))?((?:\/[\w.~-]+)*)\/?$/i;
+
+export function parseEndpoints(list: string): Endpoint[] {
+  if (isSecret(list) || list.includes("@")) {
+    throw new Error(
+      "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",
+    );
+  }
+  return list.split(",").map(parseEndpoint);
+}
+
+function parseEndpoint(text: string): Endpoint {
+  const [, secure, ipv6, host = ipv6, port = "7400", prefix = ""] =
+    ENDPOINT.exec(text.trim()) ?? [];
+  if (!host || Number(port) < 1 || Number(port) > 65_535 || /\/\.\.?(\/|$)/.test(prefix)) {
+    throw new Error(
+      `endpoint "${text}" is malformed: write HOST:PORT, or https://HOST:PORT for TLS`,
+    );
+  }
+  return { text: text.trim(), host, port: Number(port), prefix, usesTls: secure !== undefined };
+}
+
+export function endpointsIn(source: string, list: string): Endpoint[] {
+  try {
+    return parseEndpoints(list);
+  } catch {
+    // The original error quotes the endpoint.
+    throw new Error(
+      `${source}: "endpoints" has a malformed entry: ` +
+        "write HOST:PORT, or https://HOST:PORT for TLS",
+    );
+  }
+}
+
+/** The source keeps its previous endpoints while the file is unusable. */
+export function followEndpoints({ source, read }: Field, first: Endpoint[]): Refreshed<Endpoint[]> {
+  const schemes = new Set(first.map(({ usesTls }) => usesTls));
+  return new Refreshed(first, async () => {
+    const list = await read(); // The token's source warns of an unusable file.
+    try {
+      const endpoints = endpointsIn(source, list);
+      rejectExposed(endpoints);
+      if (endpoints.every(({ usesTls }) => schemes.has(usesTls))) return endpoints;
+      throw new Error(`${source} turns TLS on or off: restart the program to use it`);
+    } catch (error) {
+      warnOnce("TENURE_ENDPOINTS", `keeping the previous endpoints: ${messageOf(error)}`);
+      throw error;
+    }
+  });
+}
+
+export function rejectExposed(endpoints: Endpoint[]): void {
+  const exposed = endpoints.find(({ usesTls, host }) => !usesTls && !isLocal(host));
+  if (!exposed) return;
+  throw new Error(
+    `sending a token to another machine requires TLS: add https:// to ${exposed.host}`,
+  );
+}
+
+function isLocal(host: string): boolean {
+  return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
+}

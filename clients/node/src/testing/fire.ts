@@ -1,0 +1,65 @@
+// The test kit's `fire`: requests a run of a scheduled job, and waits for its end.
+
+import { randomUUID } from "node:crypto";
+import { hasCode, problemOf } from "../connections/problems.js";
+import { withQuery } from "../connections/wire.js";
+import { UsageError } from "../errors.js";
+import { requireVersion } from "../jobs/preconditions.js";
+import type { Session } from "../leases/session.js";
+import type { Schemas } from "../messages.js";
+import { now, sleepUntil } from "../runtime/clock.js";
+import { FIRE_POLL, RECORDS_VERSION, REQUEST_IDS_VERSION } from "../runtime/limits.js";
+import { parseTerms } from "../settings/arguments.js";
+
+/** The first attempt of a requested run. */
+export interface FiredRun {
+  key: string;
+  /** `succeeded`, `failed`, `timed_out`, `terminated`, `wait_timed_out` or `lost`. */
+  state: string;
+  /** Why it did not succeed, such as `TypeError`. */
+  reason?: string;
+}
+
+/** @internal */
+export async function fire(session: Session, name: string, timeoutMs: number): Promise<FiredRun> {
+  const { namespace } = session;
+  const { signal } = session.open;
+  const terms = parseTerms({ timeoutMs });
+  const pause = async (fault: string): Promise<void> => {
+    if (now() >= terms.waitEnd)
+      throw new UsageError(
+        `after ${timeoutMs} ms, job "${name}" in namespace "${namespace}" ${fault}`,
+      );
+    await sleepUntil(now() + FIRE_POLL, signal);
+  };
+  await requireVersion(session, terms, RECORDS_VERSION);
+  let key: string | undefined;
+  while (!(key = await requestRun(session, name)))
+    await pause("is not registered: call schedule, or give the program's namespace to fire");
+  const path = withQuery("/v1/jobs/records", { namespace, name });
+  for (;;) {
+    const marker = await session.get(`${name}/for/${key}`, signal);
+    const [job] = (await session.read<Schemas["JobRecordPage"]>(path, signal)).jobs;
+    // The newest attempt comes first, and can already be a retry.
+    const attempt = job?.attempts.findLast(({ occurrence }) => occurrence === key);
+    // After `lose`, an attempt is `lost` until its job has stopped and reported.
+    const isRunning = attempt?.state === "running" || (attempt?.state === "lost" && marker.held);
+    if (!attempt) await pause(`has not started ${key}: check that its scheduler runs, and is idle`);
+    else if (isRunning) await pause(`still runs ${key}: raise timeoutMs`);
+    else return { key, state: attempt.state, reason: job?.reasons[String(attempt.token)] };
+  }
+}
+
+/** Returns the run's key, or undefined if the job is not registered yet. */
+async function requestRun(session: Session, name: string): Promise<string | undefined> {
+  // The session repeats a call whose answer is late. Without an id, that would be a second request.
+  const id = session.cluster.version >= REQUEST_IDS_VERSION ? randomUUID() : undefined;
+  const body = { namespace: session.namespace, name, id };
+  const command = { path: "/v1/jobs/run", body } as const;
+  try {
+    return (await session.send<Schemas["RequestedRun"]>(command, session.open.signal)).key;
+  } catch (error) {
+    if (hasCode(problemOf(error), "not_found")) return undefined;
+    throw error;
+  }
+}
