@@ -94,6 +94,10 @@ export class Attempt {
     this.ended = this.#run(cluster);
   }
 
+  get isAcquire(): boolean {
+    return this.request.command?.path === "/v1/acquire";
+  }
+
   /** Whether the attempt may have had an effect that no response has reported. */
   get isUnanswered(): boolean {
     const didNothing =
@@ -103,7 +107,7 @@ export class Attempt {
 
   /** The attempt can have no effect after this instant, if it is closed now. */
   get notAfter(): number {
-    return this.request.command?.path === "/v1/acquire"
+    return this.isAcquire
       ? (this.endedAt ?? now()) + limits.ACQUIRE_MARGIN
       : this.sentAt + (this.lifetime ?? 0);
   }

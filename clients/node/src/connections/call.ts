@@ -233,10 +233,11 @@ export class Call {
   }
 
   #describeFaults(): string {
-    const isUnknown = this.#unanswered.length > 0;
+    const isCallUnknown = this.#unanswered.length > 0;
     const faults = [...this.#faults].map(([member, fault]) => {
       // A member's message states the outcome of one attempt, which can contradict the call's.
-      const code = fault instanceof UnknownOutcomeError !== isUnknown && problemOf(fault)?.code;
+      const isAttemptUnknown = fault instanceof UnknownOutcomeError;
+      const code = isAttemptUnknown === isCallUnknown ? undefined : problemOf(fault)?.code;
       return `${member.endpoint.text}: ${code ? `error code ${code}` : messageOf(fault)}`;
     });
     return faults.join("; ") || "no response in time";

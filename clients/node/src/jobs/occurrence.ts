@@ -29,7 +29,7 @@ import {
 import { superviseJob } from "./execution.js";
 import { isOfAnotherUnit, lengthOf, occurrenceKey, resolveUnit } from "./keys.js";
 import { requireVersion } from "./preconditions.js";
-import { JobRun, type Plan, prepare } from "./run.js";
+import { type Occurrence, prepare } from "./run.js";
 import { zoneFault } from "./zone.js";
 
 interface Reports {
@@ -106,7 +106,7 @@ export async function runOccurrence<T>(
   session: Session,
   name: string,
   terms: Terms,
-  options: OnceForOptions & Partial<Plan>,
+  options: OnceForOptions & Partial<Occurrence>,
   job: Job<T>,
 ): Promise<OccurrenceResult<T>> {
   const { key, rememberMs = REMEMBER_DEFAULT } = options;
@@ -118,11 +118,11 @@ export async function runOccurrence<T>(
   const version = Math.max(welcome.cluster_version ?? 0, welcome.cluster_version_max ?? 0);
   const canReport = version >= REPORTS_VERSION;
   const canReportTimeouts = (welcome.cluster_version ?? 0) >= SCHEDULES_VERSION;
-  const plan = { ...options, name, markerName, rememberMs, canReport, canReportTimeouts };
-  const run = await prepare(session, terms, plan);
-  return run instanceof JobRun
-    ? { ran: true, key, result: await run.run(job) }
-    : { ran: false, key, doneBy: run.holder, doneAgoMs: run.ago_ms };
+  const occurrence = { ...options, name, markerName, rememberMs, canReport, canReportTimeouts };
+  const prepared = await prepare(session, terms, occurrence);
+  if (prepared.state === "ready") return { ran: true, key, result: await prepared.run.run(job) };
+  const { holder, ago_ms } = prepared.markerEnd;
+  return { ran: false, key, doneBy: holder, doneAgoMs: ago_ms };
 }
 
 function parseMarker(name: string, key: unknown): string {

@@ -20,7 +20,7 @@ import { cancellationReason, failureReason } from "./reason.js";
 import { type Subject, report } from "./report.js";
 
 /** A checked occurrence. */
-export interface Plan extends Subject {
+export interface Occurrence extends Subject {
   markerName: string;
   rememberMs: number;
   atMostOnce?: boolean;
@@ -42,35 +42,39 @@ interface Ending {
 /** Tells `schedule` that the occurrence runs elsewhere, or may not start now. It is no failure. */
 export class Skip extends Error {}
 
-/** Waits until the job may start. If the occurrence is done, returns the end of its marker. */
+/** `markerEnd` is the release that has recorded the occurrence as done. */
+type Preparation = { state: "ready"; run: JobRun } | { state: "done"; markerEnd: Schemas["End"] };
+
+/** Waits until the job may start, or the occurrence is done. */
 export async function prepare(
   session: Session,
   terms: Terms,
-  plan: Plan,
-): Promise<JobRun | Schemas["End"]> {
+  occurrence: Occurrence,
+): Promise<Preparation> {
   for (;;) {
     let marker: Keeper;
     let keeper: Keeper | undefined;
     try {
-      marker = await lock(session, plan.markerName, { ...terms, value: undefined });
+      marker = await lock(session, occurrence.markerName, { ...terms, value: undefined });
     } catch (error) {
-      if (isDone(problemOf(error))) return problemOf(error)!.end!;
-      if (plan.mayStart && hasCode(problemOf(error), "held", "still_held")) throw new Skip();
+      const problem = problemOf(error);
+      if (problem?.end && isDone(problem)) return { state: "done", markerEnd: problem.end };
+      if (occurrence.mayStart && hasCode(problem, "held", "still_held")) throw new Skip();
       throw error;
     }
     try {
       using scope = new Scope(terms.signal, marker.scope.signal);
-      keeper = await lockName(session, { ...terms, signal: scope.signal }, plan);
-      await checkCooldownLimit(keeper, "rememberMs", plan.rememberMs);
+      keeper = await lockName(session, { ...terms, signal: scope.signal }, occurrence);
+      await checkCooldownLimit(keeper, "rememberMs", occurrence.rememberMs);
       using held = new Scope(scope.signal, keeper.scope.signal);
-      if (plan.mayStart && !(await plan.mayStart(held.signal))) throw new Skip();
-      const run = new JobRun(terms, plan, marker, keeper);
+      if (occurrence.mayStart && !(await occurrence.mayStart(held.signal))) throw new Skip();
+      const run = new JobRun(terms, occurrence, marker, keeper);
       await run.reportStart();
-      return run;
+      return { state: "ready", run };
     } catch (error) {
-      if (hasCode(problemOf(error), "still_held") && plan.canReportTimeouts) {
+      if (hasCode(problemOf(error), "still_held") && occurrence.canReportTimeouts) {
         const run = { started_at_ms: Date.now(), outcome: "wait_timed_out", ran_ms: 0 } as const;
-        await report(plan, marker, run, terms.signal);
+        await report(occurrence, marker, run, terms.signal);
       }
       const lostOne = marker.isEnding || keeper?.isEnding;
       // A failed release continues in the background.
@@ -80,7 +84,11 @@ export async function prepare(
   }
 }
 
-async function lockName(session: Session, terms: Terms, { name, key }: Plan): Promise<Keeper> {
+async function lockName(
+  session: Session,
+  terms: Terms,
+  { name, key }: Occurrence,
+): Promise<Keeper> {
   try {
     return await lock(session, name, { ...terms, isUnderway: true });
   } catch (error) {
@@ -94,13 +102,13 @@ async function lockName(session: Session, terms: Terms, { name, key }: Plan): Pr
 }
 
 /** An attempt at an occurrence, from the moment at which it holds both leases. */
-export class JobRun {
+class JobRun {
   /** By the wall clock, for the reports. */
   readonly #startedAt = Date.now();
 
   constructor(
     private readonly terms: Terms,
-    private readonly plan: Plan,
+    private readonly occurrence: Occurrence,
     private readonly marker: Keeper,
     /** Keeps NAME. */
     private readonly keeper: Keeper,
@@ -110,25 +118,27 @@ export class JobRun {
   async reportStart(): Promise<void> {
     const { terms, marker, keeper } = this;
     using scope = new Scope(terms.signal, marker.scope.signal, keeper.scope.signal);
-    await report(this.plan, keeper, { started_at_ms: this.#startedAt }, scope.signal);
+    await report(this.occurrence, keeper, { started_at_ms: this.#startedAt }, scope.signal);
     terms.signal?.throwIfAborted();
     if (marker.isEnding || keeper.isEnding) {
-      const fault = `lease "${this.plan.name}" or its marker ended before the job started`;
+      const fault = `lease "${this.occurrence.name}" or its marker ended before the job started`;
       throw new UnavailableError(`unavailable, nothing was done: ${fault}`);
     }
   }
 
   /** Runs the job. Then reports the outcome, and releases both leases. */
   async run<T>(job: Job<T>): Promise<T> {
-    const { plan, marker, keeper } = this;
+    const { occurrence, marker, keeper } = this;
     using caller = new Scope().follow(this.terms.signal, this.terms.finishWithinMs ?? 0);
     const terms = { ...this.terms, signal: caller.signal };
-    const signal = jobSignal(keeper, terms, plan.atMostOnce ? undefined : marker);
-    if (plan.atMostOnce) await this.#spendMarker(caller.signal, signal);
+    const signal = jobSignal(keeper, terms, occurrence.atMostOnce ? undefined : marker);
+    if (occurrence.atMostOnce) await this.#spendMarker(caller.signal, signal);
     const start = now();
-    const end = await execute(keeper, terms, signal, (lease) => job(lease, plan.key), plan.key);
+    const { key } = occurrence;
+    const end = await execute(keeper, terms, signal, (lease) => job(lease, key), key);
     const ending = { ...this.#describe(end), ran_ms: Math.floor(now() - start) };
-    const counts = end.outcome === "succeeded" || (end.outcome === "failed" && plan.countFailures);
+    const counts =
+      end.outcome === "succeeded" || (end.outcome === "failed" && occurrence.countFailures);
     const record = counts ? this.#endAsDone(ending, caller.signal) : this.#endAsOpen(ending);
     if (end.outcome === "succeeded") return await record.then(() => end.result);
     // The job's error takes precedence.
@@ -140,8 +150,8 @@ export class JobRun {
     const { outcome } = end;
     if (outcome === "succeeded") return { outcome };
     if (end.reason) return { outcome, reason: end.reason };
-    const reason = failureReason(end.error, this.plan.reportMessages);
-    const isPaced = this.plan.mayStart && this.keeper.claimant.session.cluster.hasJobRecords;
+    const reason = failureReason(end.error, this.occurrence.reportMessages);
+    const isPaced = this.occurrence.mayStart && this.keeper.claimant.session.cluster.hasJobRecords;
     if (outcome !== "terminated" || !isPaced) return { outcome, reason };
     if (this.terms.signal?.aborted) return { outcome, reason: "shutdown" };
     // The cluster repeats a terminated run, whatever `attempts` says. So an AbortError from the job's
@@ -150,12 +160,13 @@ export class JobRun {
   }
 
   #done(caller: AbortSignal): Handover {
-    return { cooldown: () => this.plan.rememberMs, isRecord: true, caller };
+    return { cooldown: () => this.occurrence.rememberMs, isRecord: true, caller };
   }
 
   /** Records the occurrence as done. If it rejects, the job must not start, and no lease is held. */
   async #spendMarker(caller: AbortSignal, signal: AbortSignal): Promise<void> {
-    const { plan, marker, keeper } = this;
+    const { marker, keeper } = this;
+    const { key, markerName } = this.occurrence;
     using scope = new Scope(caller, signal);
     try {
       await marker.giveUp(this.#done(scope.signal));
@@ -169,8 +180,8 @@ export class JobRun {
       await this.#finish({ outcome: "terminated", reason, ran_ms: 0 });
       throw withContext(
         error,
-        `the job has not started, but occurrence "${plan.key}" may count as done. To repeat it, ` +
-          `run \`tenure revoke ${plan.markerName} --now\`, and call onceFor with this key`,
+        `the job has not started, but occurrence "${key}" may count as done. To repeat it, ` +
+          `run \`tenure revoke ${markerName} --now\`, and call onceFor with this key`,
       );
     }
   }
@@ -181,7 +192,7 @@ export class JobRun {
    */
   async #verifyCooldown(signal: AbortSignal): Promise<void> {
     const { name, token } = this.marker.grant;
-    const timing = { deadline: now() + this.plan.rememberMs, isWaiting: true };
+    const timing = { deadline: now() + this.occurrence.rememberMs, isWaiting: true };
     const state = await this.marker.claimant.session.get(name, signal, timing);
     if (state.cooldown && (state.last_end?.token ?? token) === token) return;
     throw new UnknownOutcomeError(
@@ -191,7 +202,7 @@ export class JobRun {
 
   /** Rejects if the cluster has not confirmed the marker's cooldown. */
   async #endAsDone(ending: Ending, caller: AbortSignal): Promise<void> {
-    const { atMostOnce, key } = this.plan;
+    const { atMostOnce, key } = this.occurrence;
     try {
       if (!atMostOnce) await this.marker.giveUp(this.#done(caller));
     } catch (error) {
@@ -227,7 +238,11 @@ export class JobRun {
   }
 
   #reportEnd({ outcome, ...rest }: Ending): Promise<void> {
-    if (outcome === "timed_out" && !this.plan.canReportTimeouts) outcome = "terminated";
-    return report(this.plan, this.keeper, { ...rest, outcome, started_at_ms: this.#startedAt });
+    if (outcome === "timed_out" && !this.occurrence.canReportTimeouts) outcome = "terminated";
+    return report(this.occurrence, this.keeper, {
+      ...rest,
+      outcome,
+      started_at_ms: this.#startedAt,
+    });
   }
 }

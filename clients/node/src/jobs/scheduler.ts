@@ -1,4 +1,7 @@
 // Runs a job on a schedule. The cluster computes the times, so this file has no calendar code.
+//
+// The cluster also decides on retries. A failed run reports its outcome (run.ts), and the loop here
+// asks for the next step (planner.ts). A retry is a step in which the same occurrence is due again.
 
 import { LeaseLostError, TimedOutError, usageError } from "../errors.js";
 import type { ScheduledJob } from "../lease.js";

@@ -46,7 +46,8 @@ export class Overrun {
       try {
         this.belief = await claimant.extend(grant, deadline, this.#working, {});
       } catch (error) {
-        isRefused = (refusalOf(error)?.code ?? "unauthenticated") !== "unauthenticated";
+        const refusal = refusalOf(error);
+        isRefused = refusal !== undefined && refusal.code !== "unauthenticated";
       }
       const retryAt = now() + Math.min(claimant.terms.ttlMs / 8, BACKOFF_MIN);
       due = isRefused ? Infinity : Math.max(this.belief.extendAt, retryAt);

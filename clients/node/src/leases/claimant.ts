@@ -155,7 +155,7 @@ export class Claimant {
     );
     // An aborted acquire has lost its response. If it has won, it has usually done so by now.
     const acquire = this.#abandoned.findLast(
-      ({ attempt }) => attempt.isUnanswered && !attempt.lifetime,
+      ({ attempt }) => attempt.isUnanswered && attempt.isAcquire,
     )?.attempt;
     if (acquire)
       this.#settledAt = Math.max(now(), acquire.sentAt + EARLY_LOOKS[1]) + EARLY_LOOKS[0];

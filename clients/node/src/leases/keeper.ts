@@ -1,3 +1,9 @@
+// Decides that a lease is lost. That happens in two places:
+//
+//   `check`    the clock has passed `safeUntil` (see belief.ts), the client has closed, or the
+//              job's marker is lost
+//   `notify`   the cluster has reported the end of the grant
+
 import { errorFor, isGone, problemOf, refusalOf } from "../connections/problems.js";
 import type { Grant } from "../connections/wire.js";
 import { LeaseLostError, RefusedError } from "../errors.js";

@@ -26,6 +26,13 @@ import { warn } from "../runtime/warnings.js";
 import { checkKeys } from "../settings/arguments.js";
 import type { Session } from "./session.js";
 
+type StreamItem =
+  /** The response's head has arrived. */
+  | { kind: "head" }
+  /** A chunk has arrived, which may have only a comment. Its events follow. */
+  | { kind: "chunk" }
+  | { kind: "event"; event: LeaseEvent };
+
 const SILENT = new Error("the stream was silent");
 
 /**
@@ -60,7 +67,7 @@ export async function* watch(
     const member = cluster.current;
     const remote: Remote = {};
     try {
-      for await (const event of stream(
+      for await (const item of stream(
         cluster,
         member,
         remote,
@@ -69,15 +76,15 @@ export async function* watch(
         scope.signal,
       )) {
         retries = 0; // A proxy may close every idle stream. Long pauses would then delay events.
-        if (event === "begun") {
+        if (item.kind === "head") {
           cluster.record(member, undefined);
           continue;
         }
         failures = 0;
         silences.delete(member);
-        if (event === "data" || event.revision <= after) continue;
-        after = event.revision;
-        yield event;
+        if (item.kind === "chunk" || item.event.revision <= after) continue;
+        after = item.event.revision;
+        yield item.event;
       }
     } catch (error) {
       scope.signal.throwIfAborted();
@@ -106,10 +113,7 @@ export async function* watch(
   }
 }
 
-/**
- * Yields "begun" after the response's head. Then yields "data" for each chunk, and the server-sent
- * events in it. Ends by throwing.
- */
+/** Reads one response of server-sent events. Ends by throwing. */
 async function* stream(
   cluster: Cluster,
   member: Member,
@@ -117,7 +121,7 @@ async function* stream(
   path: string,
   timeout: number,
   signal: AbortSignal,
-): AsyncGenerator<LeaseEvent | "begun" | "data"> {
+): AsyncGenerator<StreamItem> {
   using scope = new Scope(signal);
   const rethrow = (error: unknown): never => {
     throw scope.signal.aborted && !signal.aborted ? SILENT : error;
@@ -136,9 +140,9 @@ async function* stream(
     .open({ compose, clusterId, signal: scope.signal, remote, priority: "wait", isLong: true })
     .catch(rethrow)
     .finally(() => timer?.[Symbol.dispose]());
-  yield "begun";
+  yield { kind: "head" };
   const chunks = body[Symbol.asyncIterator]();
-  let kind = "";
+  let eventName = "";
   for (let rest = ""; rest.length <= RESPONSE_MAX;) {
     const quietSince = now();
     // A proxy may close a silent stream before the timeout, with or without an error.
@@ -156,16 +160,16 @@ async function* stream(
       throwIfSilent();
       break;
     }
-    yield "data";
+    yield { kind: "chunk" };
     const lines = (rest + chunk.value).split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) {
       cluster.throwIfSuperseded(clusterId);
-      if (line.startsWith("event:")) kind = line.slice("event:".length).trim();
+      if (line.startsWith("event:")) eventName = line.slice("event:".length).trim();
       if (!line.startsWith("data:")) continue;
       const data = decode(line.slice("data:".length));
-      if (kind === "error") throw errorFor(data as Problem);
-      yield data as LeaseEvent;
+      if (eventName === "error") throw errorFor(data as Problem);
+      yield { kind: "event", event: data as LeaseEvent };
     }
   }
   throw new Error("the stream of events has ended");
