@@ -3,7 +3,7 @@
 # and its marker, or its target and its module, decide its stage.
 
 stages=()
-declare -A tier steps about needs command
+declare -A tier steps about needs command ignores
 stage() { # name, tier, parts, description
   stages+=("$1")
   tier[$1]=$2 steps[$1]=$3 about[$1]=$4
@@ -18,14 +18,14 @@ stage quick '' quick 'the Rust tests that need no other program'
 stage lints --ci 'lints java-lints book' 'formats, linters and type checkers; the links of the book'
 stage clippy --ci 'clippy doctests' 'clippy, and the examples in doc comments'
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
-stage suites --ci 'suites newest-python go node java dashboard' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
+stage suites --ci 'newest-python java node dashboard go' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
-stage slow --full 'cargo-test rustdoc deny publish slow-suites consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
-stage interop --full 'interop questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
+stage slow --full 'cargo-test rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
+stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
 stage binaries --full 'builds source semver fuzz' 'optimized and earlier binaries, cargo install, Rust interfaces, fuzzing'
 stage sweeps --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
-stage exclusive --full 'upgrade guard exclusive-suites java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
+stage exclusive --full 'upgrade guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
 py='build python3-venv openssl procps'
 java='default-jdk-headless maven'
@@ -45,7 +45,6 @@ part clippy '' clippy
 part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
 part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
   'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
-part suites "$clients $etcd curl haproxy micromamba nginx root:iproute2" 'suites "not slow"'
 part newest-python "$py micromamba" 'with_python 3.15 tests/pytest clients/python/tests -m "not slow"'
 part go "$py" 'in_memory clients/go/run'
 part node 'build npm openssl' 'in_memory clients/node/run'
@@ -61,11 +60,8 @@ part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins -
 # `just deny` also checks advisories, which needs the internet.
 part deny cargo-deny 'cargo deny check --hide-inclusion-graph licenses bans sources'
 part publish '' package_crates
-part slow-suites "$clients $packaging etcd-server haproxy nginx postgresql redis-server wine64" \
-  'suites "slow and not exclusive" "etcd|guard|peers|source"'
 part consumers 'build npm' 'clients/node/run consumers'
 part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
-part interop "$programs $peers" 'suites "slow and not exclusive" "!(etcd|peers)"'
 part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build 'build_optimized; tests/released/upgrade --only-build'
@@ -79,7 +75,6 @@ part planted cargo-nextest 'build_simulations; target/checked/leader_sim --plant
 part seeds cargo-nextest 'build_simulations; simulate $(($(date +%s) * 100000)) 25'
 part upgrade build tests/released/upgrade
 part guard 'python3-venv valgrind' 'build_optimized; tests/pytest tests/system/guard'
-part exclusive-suites "$clients $packaging debian-archive-keyring postgresql redis-server root:tzdata" 'suites exclusive'
 part java-full "build $java openssl" 'in_memory clients/java/run test -DexcludedGroups=none -Dtenure.keys=100000'
 part java-torture "$faults $py $java" 'install_python; torture --each 4 --clients rust,java'
 part sync-torture "$faults $py" 'install_python; torture --each 4 --clients rust,sync'
@@ -88,6 +83,39 @@ part benches 'build etcd-server postgresql procps redis-server strace' benches
 part database "$faults root:postgresql" 'torture_optimized postgres --full'
 part scenarios "$faults root:postgresql" 'torture_optimized --scenarios'
 part cuts "$faults" 'torture_optimized cuts --runs 3'
+
+# Each Python suite has a part for each tier. The last ones here are the longest, and so start first.
+suites_at_once=3
+for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/conformance; do
+  name=$(basename "${folder%/tests}")
+  part "$name.ci" "$clients $etcd curl haproxy micromamba nginx root:iproute2" "suite $folder 'not slow'"
+  part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server wine64" "suite $folder 'slow and not exclusive'"
+  part "$name.exclusive" "$clients $packaging debian-archive-keyring postgresql redis-server root:tzdata" "suite $folder exclusive"
+  case $name in
+    conformance | released | python | week) steps[suites]="$name.ci ${steps[suites]}" ;;
+    *) steps[suites]+=" $name.ci" ;;
+  esac
+  case $name in
+    guard | source) ;; # Other parts run these.
+    etcd | peers) steps[interop]+=" $name.slow" needs[$name.slow]="$programs $peers" ;;
+    *) steps[slow]+=" $name.slow" ;;
+  esac
+  steps[exclusive]+=" $name.exclusive"
+done
+
+# The groups of files in resume.sh that cannot change a part's result. The default is `pages`.
+ignore() { # groups, parts
+  local name
+  for name in "${@:2}"; do ignores[$name]=$1; done
+}
+ignore '' quick book
+ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds semver fuzz planted seeds upgrade database scenarios cuts
+ignore 'pages go node java deploy' newest-python python.{ci,slow,exclusive} sync-torture
+ignore 'pages python node java deploy' go kubelock
+ignore 'pages python go java deploy' node consumers
+ignore 'pages python go node deploy' java java-full
+ignore 'pages rust python go node deploy' java-lints
+ignore 'pages python go node java' dashboard monitoring questions
 
 # Aliases for tests that the parts above include.
 part python "$py" 'tests/pytest clients/python/tests'
@@ -144,28 +172,12 @@ in_memory() {
   if ((free >= 2 << 30)); then TMPDIR=/dev/shm "$@"; else "$@"; fi
 }
 
-# Runs the tests with these markers in each Python suite.
-suites() { # markers, pattern of the suites to leave out
-  local suite name code passed=() failed=()
-  for suite in clients/python/tests tests/{conformance,released} tests/system/[a-z]*/; do
-    [[ $(basename "$suite") != @(${2:-}) ]] || continue
-    code=0
-    # These parts are the longest, so they resume at a suite.
-    name="${suite//\//-} $1"
-    can_skip "$name" || tests/pytest "$suite" -m "$1" || code=$?
-    case $code in
-      0) passed+=("$suite") && record_result "$name" passed ;;
-      5) ;; # It has no such test.
-      *)
-        failed+=("$suite")
-        record_result "$name" FAILED
-        # The run may be killed before the part ends.
-        record_result "$current_part" FAILED
-        ;;
-    esac
-  done
-  echo "passed: ${passed[*]:-none}; failed: ${failed[*]:-none}"
-  [[ ${#passed[@]} -gt 0 && ${#failed[@]} -eq 0 ]]
+# Exit code 5 means that the suite has no test with these markers. Conformance has some of each
+# kind, so a wrong marker cannot pass everywhere.
+suite() { # folder, markers
+  local code=0
+  tests/pytest "$1" -m "$2" || code=$?
+  [[ $code -eq 5 && $1 != tests/conformance ]] || return $code
 }
 
 lints() {

@@ -14,6 +14,7 @@ steps=()
 stage lints --full 'first second' 'two parts'
 part first '' 'echo first >>target/ran'
 part second '' 'echo second >>target/ran; eval "$SECOND"'
+ignore 'pages go' second
 """
 BOTH = ["first", "second"]
 
@@ -78,6 +79,28 @@ def test_other_code_runs_everything(repository: Repository) -> None:
     assert repository.test() == BOTH
     repository.commit()
     assert repository.test() == BOTH
+
+
+@pytest.mark.parametrize(
+    ("file", "parts"),
+    [("docs/unread.md", []), ("docs/read.md", BOTH), ("clients/go/a.go", ["first"])],
+)
+def test_part_ignores_its_groups(repository: Repository, file: str, parts: list[str]) -> None:
+    (repository.folder / "tests/test_page.py").write_text('open("docs/read.md")')
+    repository.commit()
+    repository.test()
+    (repository.folder / file).parent.mkdir(parents=True)
+    (repository.folder / file).touch()
+    repository.commit()
+    assert repository.test() == parts
+
+
+def test_recorded_times_put_the_longest_part_first(repository: Repository) -> None:
+    with (repository.folder / "tests/stages.sh").open("a") as stages:
+        stages.write("stage slow --full 'first second' 'parts that overlap'; suites_at_once=1")
+    assert repository.test("slow", second="sleep 2") == BOTH
+    assert repository.test("slow", second="sleep 2") == ["second", "first"]
+    assert (repository.test("slow", second="false"), repository.code) == (["second"], 1)
 
 
 def test_change_during_a_part_voids_its_result(repository: Repository) -> None:
