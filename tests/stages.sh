@@ -21,9 +21,9 @@ stage rust --ci rust 'the Rust tests that are slow or need other programs'
 stage suites --ci 'newest-python java node dashboard go' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
-stage slow --full 'cargo-test rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
+stage slow --full 'properties rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
 stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
-stage binaries --full 'builds source semver fuzz' 'optimized and earlier binaries, cargo install, Rust interfaces, fuzzing'
+stage binaries --full 'builds semver fuzz' 'optimized and earlier binaries, Rust interfaces, fuzzing'
 stage sweeps --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
 stage exclusive --full 'upgrade guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
@@ -33,7 +33,7 @@ clients="$py $java npm"
 etcd="$py debian-archive-keyring postgresql"
 programs="$etcd $java libprotobuf-dev npm protobuf-compiler"
 peers="$py $java etcd-server libzookeeper-java postgresql redis-server"
-packaging="$py $java binutils busybox ca-certificates curl dpkg-dev libc6-arm64-cross lintian micromamba npm qemu-user strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
+packaging="$py $java binutils ca-certificates curl dpkg-dev lintian micromamba npm strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
 browser='build chromium fonts-dejavu-core npm openssl'
 faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:procps'
 
@@ -53,8 +53,7 @@ part dashboard "$browser prometheus" 'tests/monitoring/run tour'
 part torture "$faults $clients" 'install_python; torture --each 4'
 part simulations cargo-nextest 'sim_tests run --no-fail-fast --status-level slow; simulate 0 1'
 
-# The slow tests run beside the others in one process only here.
-part cargo-test '' 'PROPTEST_RNG_SEED=$RANDOM cargo test --quiet --no-fail-fast'
+part properties '' properties
 # With the examples, the dependencies have the same features as for clippy, and are not checked again.
 part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins --examples --no-deps --quiet'
 # `just deny` also checks advisories, which needs the internet.
@@ -65,7 +64,6 @@ part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
 part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build 'build_optimized; tests/released/upgrade --only-build'
-part source 'curl python3-venv root:iproute2' 'tests/pytest tests/system/source'
 # It misses re-exported types, so it checks each crate.
 part semver cargo-semver-checks \
   'cargo semver-checks --baseline-rev 386727de --release-type minor --package=tenure-{lease,api,input,clock,client}'
@@ -88,15 +86,17 @@ part cuts "$faults" 'torture_optimized cuts --runs 3'
 suites_at_once=3
 for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/conformance; do
   name=$(basename "${folder%/tests}")
+  # That suite tests a release's packages: see docs/internals/releasing.md.
+  [ "$name" != release ] || continue
   part "$name.ci" "$clients $etcd curl haproxy micromamba nginx root:iproute2" "suite $folder 'not slow'"
-  part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server wine64" "suite $folder 'slow and not exclusive'"
+  part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server root:tzdata wine64" "suite $folder 'slow and not exclusive'"
   part "$name.exclusive" "$clients $packaging debian-archive-keyring postgresql redis-server root:tzdata" "suite $folder exclusive"
   case $name in
     conformance | released | python | week) steps[suites]="$name.ci ${steps[suites]}" ;;
     *) steps[suites]+=" $name.ci" ;;
   esac
   case $name in
-    guard | source) ;; # Other parts run these.
+    guard) ;; # It has a part of its own.
     etcd | peers) steps[interop]+=" $name.slow" needs[$name.slow]="$programs $peers" ;;
     *) steps[slow]+=" $name.slow" ;;
   esac
@@ -130,7 +130,6 @@ part differential "$etcd" 'tests/pytest tests/system/etcd/{differential,limits}'
 part programs "$programs" 'tests/pytest tests/system/etcd/programs'
 part patroni "$etcd strace" 'tests/pytest tests/system/etcd/patroni'
 part install "$clients $packaging postgresql" 'tests/pytest tests/system/install -m "not exclusive"'
-part release "$packaging" 'tests/pytest tests/system/install -m exclusive'
 part helm "$packaging etcd-server postgresql" 'tests/pytest tests/system/kubernetes'
 part examples "$clients postgresql" 'tests/pytest tests/system/examples'
 part juju "$py" 'tests/pytest tests/system/juju'
@@ -196,6 +195,14 @@ clippy() {
   cargo clippy --workspace "${test_targets[@]}" --examples --benches --quiet -- -D warnings
   # The code for macOS. With the examples, the dependencies are not checked again.
   cargo clippy --workspace --bins --examples --features tenure/portable --quiet -- -D warnings
+}
+
+# Repeats the tests in the files that use a seed, with a new one.
+properties() {
+  local names
+  mapfile -t names < <(git grep -zlE 'proptest!|TestRunner|PROPTEST_RNG_SEED' -- '*.rs' |
+    xargs -0 grep -hA3 '#\[test\]' | grep -oP '^\s*fn \K\w+(?=\()')
+  PROPTEST_RNG_SEED=$RANDOM cargo test --tests --quiet --no-fail-fast -- "${names[@]}"
 }
 
 package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,client} "$@"; }

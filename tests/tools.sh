@@ -22,8 +22,6 @@ has_package() {
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     wine64) [ -e /usr/lib/wine/wine64 ] ;;
-    libc6-arm64-cross) [ -e /usr/aarch64-linux-gnu/lib/libc.so.6 ] ;;
-    qemu-user) command -v qemu-aarch64 ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     libprotobuf-dev) [ -d /usr/include/google/protobuf ] ;;
     protobuf-compiler) command -v protoc ;;
