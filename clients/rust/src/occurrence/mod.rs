@@ -39,8 +39,16 @@ use crate::{Acquire, Error, Guard, Job, JobEnd, LossReason, Once, Session, TimeU
 /// The default of [`OnceOptions::remember`] for [`Session::once_for`].
 const REMEMBER_DEFAULT: Duration = Duration::from_hours(30 * 24);
 
-/// The job, or the verdict that forbids its start. No lease is held after a verdict.
-type Start = Result<Once, StartVerdict>;
+/// The outcome of one try to start the job.
+enum Start {
+    Due(Job),
+    /// The marker is in the cooldown of a release.
+    Done(Problem),
+    /// The runner may not start, and holds no lease.
+    Declined(StartVerdict),
+    /// A lease is lost or within the stop margin, no verdict has arrived, or the session is closing.
+    Interrupted,
+}
 
 impl Session {
     /// Like [`Session::once_for`], with the [key](TimeUnit::current_key) of the current day, week,
@@ -109,7 +117,7 @@ impl Session {
         mut acquire: Acquire,
         key: &str,
         options: OnceOptions,
-    ) -> Result<Start, Error> {
+    ) -> Result<Result<Once, StartVerdict>, Error> {
         let marker = marker_name(&acquire.name, key)?;
         let remember = options.remember.unwrap_or(REMEMBER_DEFAULT);
         options::check_range(remember)?;
@@ -127,21 +135,26 @@ impl Session {
         // A close must leave this call time to release a lease that it has won.
         let _registration = self.shared.closing.register();
         loop {
-            if let Some(once) = request.try_to_start().await? {
-                if let (Ok(Once::Done(_)), Some(unit)) = (&once, options.unit) {
-                    other_unit::warn_if_reported(self, &request.welcome, &request.acquire, unit, key).await;
+            match request.try_to_start().await? {
+                Start::Due(job) => return Ok(Ok(Once::Due(job))),
+                Start::Done(refusal) => {
+                    if let Some(unit) = options.unit {
+                        other_unit::warn_if_reported(self, &request.welcome, &request.acquire, unit, key)
+                            .await;
+                    }
+                    return Ok(Ok(Once::Done(refusal)));
                 }
-                return Ok(once);
-            }
-            if request.wait.left() == Some(Duration::ZERO) {
-                let message = format!(
-                    "a lease of job {} was lost before the job could start, and the timeout has passed. \
-                     The job was not started; try again",
-                    Quoted(&request.acquire.name)
-                );
-                return Err(Error::Refused(Problem::new(Code::Lost, message)));
+                Start::Declined(verdict) => return Ok(Err(verdict)),
+                Start::Interrupted if request.wait.left() == Some(Duration::ZERO) => break,
+                Start::Interrupted => {}
             }
         }
+        let message = format!(
+            "a lease of job {} was lost before the job could start, and the timeout has passed. \
+             The job was not started; try again",
+            Quoted(&request.acquire.name)
+        );
+        Err(Error::Refused(Problem::new(Code::Lost, message)))
     }
 }
 
@@ -161,19 +174,18 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Returns `None` if a lease is lost or within the stop margin before the start, or if the session
-    /// is closing. Dropping the guards then releases what is left.
-    async fn try_to_start(&self) -> Result<Option<Start>, Error> {
+    /// After an interruption, dropping the guards releases what is left.
+    async fn try_to_start(&self) -> Result<Start, Error> {
         let marker = match self.wait.hold(&self.marker, Waiter::Call).await {
-            Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Some(Ok(Once::Done(refusal)))),
+            Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Start::Done(refusal)),
             Err(error) if self.repeats() && is_still_held(&error) => {
-                return Ok(Some(Err(verdict::local("running"))));
+                return Ok(Start::Declined(verdict::local("running")));
             }
             result => result?,
         };
         let result = tokio::select! {
             biased;
-            _ = marker.until_ending() => return Ok(None),
+            _ = marker.until_ending() => return Ok(Start::Interrupted),
             result = self.wait.hold(&self.acquire, Waiter::Call) => result,
         };
         let guard = match result {
@@ -190,19 +202,19 @@ impl Request<'_> {
         if let Some((runner, due)) = self.runner.zip(self.plan.and_then(|plan| plan.due.as_ref())) {
             let objection = tokio::select! {
                 biased;
-                _ = marker.until_ending() => return Ok(None),
-                _ = guard.until_ending() => return Ok(None),
+                _ = marker.until_ending() => return Ok(Start::Interrupted),
+                _ = guard.until_ending() => return Ok(Start::Interrupted),
                 result = verdict::objection(&guard.session, runner, due) => result,
             };
             if let Some(objection) = objection.transpose() {
                 let _ = tokio::join!(release::while_held(&guard), release::while_held(&marker));
                 return match objection {
-                    Ok(verdict) => Ok(Some(Err(verdict))),
-                    Err(error) => self.pause_without_verdict(error).await.map(|()| None),
+                    Ok(verdict) => Ok(Start::Declined(verdict)),
+                    Err(error) => self.pause_without_verdict(error).await.map(|()| Start::Interrupted),
                 };
             }
         }
-        Ok(self.start(marker, guard).await?.map(|job| Ok(Once::Due(job))))
+        self.start(marker, guard).await
     }
 
     fn repeats(&self) -> bool {
@@ -219,8 +231,8 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// Reports the start. Returns `None` as [`Request::try_to_start`] does.
-    async fn start(&self, marker: Guard, guard: Guard) -> Result<Option<Job>, Error> {
+    /// Reports the start.
+    async fn start(&self, marker: Guard, guard: Guard) -> Result<Start, Error> {
         let reporter = Reporter::start(&self.welcome, &guard, self.subject()).await;
         let (key, remember) = (self.key.to_owned(), self.remember);
         let mut attempt = Attempt { key, remember, marker: Some(marker), reporter, max_time: None };
@@ -232,7 +244,7 @@ impl Request<'_> {
             if let Some(reporter) = &mut attempt.reporter {
                 reporter.stop(JobEnd::TERMINATED, Some(cause.summary()));
             }
-            return Ok(None);
+            return Ok(Start::Interrupted);
         }
         if let Some(marker) = attempt.marker.take_if(|_| self.options.at_most_once)
             && let Err(error) = at_most_once::mark_as_done(&marker, &guard, self.key, self.remember).await
@@ -242,7 +254,7 @@ impl Request<'_> {
             return Err(error);
         }
         attempt.max_time = self.options.max_time.map(|limit| TimeLimit::start(&guard, self.key, limit));
-        Ok(Some(Job::occurrence(guard, attempt, self.options.margin)))
+        Ok(Start::Due(Job::occurrence(guard, attempt, self.options.margin)))
     }
 
     /// What all reports of this call have in common.
