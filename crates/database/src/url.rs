@@ -84,14 +84,17 @@ impl Url {
     /// The same URL with its relative file names resolved against `folder`.
     pub fn relative_to(&self, folder: &Path) -> Url {
         let mut url = self.clone();
-        for name in ["passfile", "sslrootcert", "sslcert", "sslkey", "sslcrl", "sslcrldir"] {
-            if let Some(path) =
-                self.parameters.get(name).filter(|path| (name, *path) != ("sslrootcert", "system"))
-            {
-                url.parameters.set_path(name, &folder.join(path));
-            }
+        for (name, path) in self.files() {
+            url.parameters.set_path(name, &folder.join(path));
         }
         url
+    }
+
+    /// The parameters that name a file or a folder, with their values.
+    pub fn files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let names = ["passfile", "sslrootcert", "sslcert", "sslkey", "sslcrl", "sslcrldir"];
+        let given = names.into_iter().filter_map(|name| Some((name, self.parameters.get(name)?)));
+        given.filter(|it| *it != ("sslrootcert", "system")).map(|(name, path)| (name, Path::new(path)))
     }
 
     /// Whether the URL itself contains a password.

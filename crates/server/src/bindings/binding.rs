@@ -170,6 +170,17 @@ impl Binding {
         }
     }
 
+    /// The files that the binding names.
+    pub(crate) fn files(&self) -> Vec<&Path> {
+        match &self.proof {
+            Proof::CommonName(file) | Proof::Spiffe(file) => vec![file],
+            Proof::Jwt { keys: KeySource::File(file), .. } => vec![file],
+            Proof::Jwt { keys: KeySource::Url { ca, token_file, .. }, .. } => {
+                ca.iter().chain(token_file).map(PathBuf::as_path).collect()
+            }
+        }
+    }
+
     pub(super) fn is_exact(&self) -> bool {
         !self.pattern.contains('*')
     }

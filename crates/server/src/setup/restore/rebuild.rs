@@ -22,6 +22,7 @@ use toml::Table;
 use super::RebuildError::{self, Usage};
 use super::newest::settings_beside;
 use super::{Restore, RestoreTarget, epoch, open, schema};
+use crate::bindings::Binding;
 use crate::config::{ClusterName, Config, MANAGED_LIFETIME_DEFAULT};
 use crate::data::Command;
 use crate::identity::Secret;
@@ -32,6 +33,9 @@ use crate::setup::init::{
 };
 use crate::setup::settings::{SavedSettings, merged, remove, with_own_etcd_address};
 use crate::tls::Role;
+
+/// The folder in [`SYSTEM_FOLDER`] that has the member's files until they are installed.
+const STAGED_MEMBER: &str = "restored-member";
 
 /// The first member of a restored cluster.
 #[derive(Clone, Debug)]
@@ -184,16 +188,10 @@ impl Rebuild {
     }
 
     /// Installs the files that the settings name in [`SYSTEM_FOLDER`], such as the database's password.
-    fn install_secrets(&self, installer: &mut SystemInstaller, settings: &Table) -> Result<(), InitError> {
+    fn install_secrets(&self, installer: &mut SystemInstaller, config: &Config) -> Result<(), InitError> {
         let Some(folder) = &self.secrets else { return Ok(()) };
-        let text = settings.to_string().replace("%2F", "/");
-        for rest in text.split(&format!("{SYSTEM_FOLDER}/")).skip(1) {
-            let name = Path::new(rest.split(['&', '"', '\'']).next().unwrap_or_default());
-            if name.components().all(|part| matches!(part, Component::Normal(_)))
-                && folder.join(name).is_file()
-            {
-                installer.add_secret(&folder.join(name), name)?;
-            }
+        for name in system_files(config).filter(|name| folder.join(name).is_file()) {
+            installer.add_secret(&folder.join(name), name)?;
         }
         Ok(())
     }
@@ -211,7 +209,7 @@ impl Restore<Rebuild> {
         let has_settings = beside.is_some();
         let saved = new.old_settings(beside)?;
         let target = if new.is_system {
-            Path::new(SYSTEM_FOLDER).join("restored-member")
+            Path::new(SYSTEM_FOLDER).join(STAGED_MEMBER)
         } else {
             new.init.folder.clone()
         };
@@ -225,7 +223,7 @@ impl Restore<Rebuild> {
         let settings = new.write_settings(&folder, saved)?;
         let restored = if let Some(mut installer) = installer {
             folder.commit()?;
-            new.install_secrets(&mut installer, &settings)?;
+            new.install_secrets(&mut installer, &load(&target.join("tenure.toml"))?)?;
             self.fill_system(backup, &target, installer)?
         } else {
             let restored = self.fill(backup, folder.staging(), &folder.staging().join("data"))?;
@@ -282,6 +280,16 @@ fn load(path: &Path) -> Result<Config, RebuildError> {
     Config::of_file(path).map_err(|error| Usage(format!("the settings cannot be restored: {error}")))
 }
 
+/// The files that the databases' URLs and the bindings name in [`SYSTEM_FOLDER`], relative to it.
+fn system_files(config: &Config) -> impl Iterator<Item = &Path> {
+    let of_urls = config.store.iter().chain(&config.mirror).flat_map(Url::files).map(|(_, path)| path);
+    let paths = of_urls.chain(config.bindings.iter().flat_map(Binding::files));
+    let names = paths.filter_map(|path| path.strip_prefix(SYSTEM_FOLDER).ok());
+    names.filter(|name| {
+        !name.starts_with(STAGED_MEMBER) && name.components().all(|part| matches!(part, Component::Normal(_)))
+    })
+}
+
 /// Anyone who can write to the backups' folder can change these settings.
 fn to_review(settings: &Table) -> Vec<String> {
     let get = |key: &str| {
@@ -303,4 +311,27 @@ fn to_review(settings: &Table) -> Vec<String> {
         lines.extend(values.map(|value| format!("{key}: {value}")));
     }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_files_below_the_system_folder_are_installed() {
+        let text = r#"
+            mirror.postgres = "postgres://db/app?passfile=%2Fetc%2Ftenure%2Fpg%20pass&sslcert=/etc/tenure/../a&sslkey=/b/etc/tenure/c"
+            [[auth.bindings]]
+            issuer = "https://issuer.example"
+            audience = "tenure"
+            subject = "/etc/tenure/subject"
+            keys = "https://issuer.example/keys"
+            keys_ca = "/etc/tenure/restored-member/ca.crt"
+            keys_token_file = "/etc/tenure/issuer/token"
+            role = "operator"
+            name = "operator"
+        "#;
+        let config = Config::of_text(text).unwrap();
+        assert_eq!(Vec::from_iter(system_files(&config)), ["pg pass", "issuer/token"].map(Path::new));
+    }
 }
