@@ -1,4 +1,5 @@
-//! Finds import cycles between sibling modules, at every depth of a crate.
+//! Finds import cycles between sibling modules, at every depth of a crate, and between
+//! Java's packages.
 //!
 //! Module A imports its sibling B if any code under A names an item under B. A named re-export
 //! counts for the module that re-exports the item, and for the module that defines it. Imports between
@@ -8,13 +9,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::source::{code, product_files};
+use crate::source::{code, files, product_files, relative};
 
 /// The segments of a path. A module's path is relative to the crate root.
 type Segments = Vec<String>;
 
 /// The code of each module.
 type Modules = BTreeMap<Segments, String>;
+
+/// The items that one module or package imports from another.
+type Imports = BTreeMap<(String, String), BTreeSet<String>>;
 
 /// Describes each import in the folder `src` that is part of a cycle.
 pub(crate) fn cyclic_imports(src: &Path) -> Vec<String> {
@@ -26,8 +30,28 @@ pub(crate) fn cyclic_imports(src: &Path) -> Vec<String> {
     cycles(&product_files(src).iter().map(|file| (module(file), code(file))).collect())
 }
 
+/// Does the same for the main sources below `folder`. A package's parent counts as any other package.
+pub(crate) fn cyclic_java_imports(folder: &Path) -> Vec<String> {
+    let mut imports = Imports::new();
+    for file in files(folder, "java") {
+        let name = relative(file.parent().unwrap());
+        let Some((_, package)) = name.split_once("/src/main/java/") else { continue };
+        let text = std::fs::read_to_string(&file).unwrap();
+        for import in text.lines().filter_map(|line| line.strip_prefix("import ")?.strip_suffix(';')) {
+            let import = import.trim_start_matches("static ");
+            let (to, item) = import.split_at(import.find(|c: char| c.is_uppercase() || c == '*').unwrap());
+            let packages = (package.replace('/', "."), to.trim_end_matches('.').to_owned());
+            if packages.0 != packages.1 {
+                imports.entry(packages).or_default().insert(item.to_owned());
+            }
+        }
+    }
+    assert!(!imports.is_empty(), "{} has no code", folder.display());
+    describe_cycles(&imports)
+}
+
 fn cycles(modules: &Modules) -> Vec<String> {
-    let mut imports: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
+    let mut imports = Imports::new();
     for (from, code) in modules {
         for path in paths(code).iter().filter(|path| ["crate", "super"].contains(&path[0].as_str())) {
             for to in resolve(modules, from, path) {
@@ -38,6 +62,10 @@ fn cycles(modules: &Modules) -> Vec<String> {
             }
         }
     }
+    describe_cycles(&imports)
+}
+
+fn describe_cycles(imports: &Imports) -> Vec<String> {
     let reaches = |start: &String, goal: &String| {
         let (mut seen, mut open) = (BTreeSet::new(), vec![start]);
         while let Some(module) = open.pop() {

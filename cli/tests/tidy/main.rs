@@ -154,6 +154,12 @@ fn modules_have_no_import_cycles() {
 }
 
 #[test]
+fn java_packages_have_no_import_cycles() {
+    let imports = cycles::cyclic_java_imports(&root().join("clients/java")).join("\n");
+    assert!(imports.is_empty(), "import cycle in Java; move shared classes to a leaf package:\n{imports}");
+}
+
+#[test]
 fn pure_code_has_no_side_effects() {
     for (folder, exempt, words) in PURE {
         for file in product_files(&root().join(folder)) {
