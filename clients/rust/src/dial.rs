@@ -37,20 +37,22 @@ async fn race<T, E: From<String>, F: Future<Output = Result<T, E>>>(
     deadline: Instant,
     handshake: impl Fn(TcpStream) -> F,
 ) -> Result<(T, SocketAddr), E> {
+    let attempt = async |address: SocketAddr| match TcpStream::connect(address).await {
+        Ok(tcp) => handshake(tcp).await.map_or_else(Attempt::Rejected, |it| Attempt::Connected(it, address)),
+        Err(error) => Attempt::Unreachable(error),
+    };
     // Every address starts in the first half of the time.
     let head_start = within.min(Duration::from_secs(2)) / (2 * addresses.len().max(1) as u32);
     let (mut untried, mut attempts) = (addresses.into_iter(), FuturesUnordered::new());
     let (mut rejection, mut cause) = (None, "the host has no address".to_owned());
     loop {
-        if let Some(address) = untried.next() {
-            attempts.push(attempt(address, &handshake));
-        }
+        attempts.extend(untried.next().map(&attempt));
         let until =
             if untried.as_slice().is_empty() { deadline } else { deadline.min(Instant::now() + head_start) };
         match timeout_at(until, attempts.next()).await {
-            Ok(Some(Ok((Ok(connection), address)))) => return Ok((connection, address)),
-            Ok(Some(Ok((Err(error), _)))) => rejection = rejection.or(Some(error)),
-            Ok(Some(Err(error))) => cause = tls::cause(&error, None),
+            Ok(Some(Attempt::Connected(connection, address))) => return Ok((connection, address)),
+            Ok(Some(Attempt::Rejected(error))) => rejection = rejection.or(Some(error)),
+            Ok(Some(Attempt::Unreachable(error))) => cause = tls::cause(&error, None),
             Ok(None) => return Err(rejection.unwrap_or_else(|| cause.into())),
             Err(_) if until == deadline => return Err(rejection.unwrap_or_else(|| timed_out(within).into())),
             Err(_) => {}
@@ -58,12 +60,10 @@ async fn race<T, E: From<String>, F: Future<Output = Result<T, E>>>(
     }
 }
 
-async fn attempt<F: Future>(
-    address: SocketAddr,
-    handshake: &impl Fn(TcpStream) -> F,
-) -> std::io::Result<(F::Output, SocketAddr)> {
-    let tcp = TcpStream::connect(address).await?;
-    Ok((handshake(tcp).await, address))
+enum Attempt<T, E> {
+    Connected(T, SocketAddr),
+    Rejected(E),
+    Unreachable(std::io::Error),
 }
 
 fn timed_out(within: Duration) -> String {

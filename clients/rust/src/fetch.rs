@@ -218,15 +218,11 @@ impl Download {
         loop {
             let mut body = Pin::new(&mut self.body);
             let frame = poll_fn(|cx| body.as_mut().poll_frame(cx));
-            let frame = match tokio::time::timeout(timeout, frame).await {
-                Ok(None) => return Ok(None),
-                Ok(Some(Ok(frame))) => frame,
-                Ok(Some(Err(error))) => return Err(self.broken(cause(&error, None))),
-                Err(_) => {
-                    let silent = api::wire::Span(timeout.as_millis() as u64);
-                    return Err(self.broken(format!("no data for {silent}")));
-                }
-            };
+            let next = tokio::time::timeout(timeout, frame).await;
+            let silent = api::wire::Span(timeout.as_millis() as u64);
+            let next = next.map_err(|_| self.broken(format!("no data for {silent}")))?;
+            let Some(frame) = next else { return Ok(None) };
+            let frame = frame.map_err(|error| self.broken(cause(&error, None)))?;
             if let Ok(bytes) = frame.into_data() {
                 return Ok(Some(bytes));
             }

@@ -78,12 +78,12 @@ async fn write<S: Service>(
         Outcome::Refused(Refusal::Full { .. }) => return Err(Error::NoSpace),
         _ => return Err(Error::Timeout),
     };
-    match timeout_at(call.apply_deadline(), response(call, txn, decided)).await {
-        Ok(Ok(Ok(response))) => {
-            Ok(Executed { revision: response.revision, branch: response.branch, has_written })
-        }
-        Ok(Ok(Err(KeyError::TooManyVisits))) if !has_written => Err(Error::TooManyVisits),
-        _ => Err(Error::Timeout),
+    let applied = timeout_at(call.apply_deadline(), response(call, txn, decided)).await;
+    let Ok(Ok(evaluated)) = applied else { return Err(Error::Timeout) };
+    match evaluated {
+        Ok(response) => Ok(Executed { revision: response.revision, branch: response.branch, has_written }),
+        Err(KeyError::TooManyVisits) if !has_written => Err(Error::TooManyVisits),
+        Err(_) => Err(Error::Timeout),
     }
 }
 

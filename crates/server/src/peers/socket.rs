@@ -55,12 +55,11 @@ async fn first_to_connect<A, T, F: Future<Output = io::Result<T>>>(
     let mut why = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     loop {
         attempts.extend(untried.next().map(|address| timeout(CONNECT_WITHIN, connect(address))));
-        match timeout(HEAD_START, attempts.next()).await {
-            Ok(Some(Ok(Ok(connection)))) => return Ok(connection),
-            Ok(Some(Ok(Err(error)))) => why = error,
-            Ok(Some(Err(_))) => why = late("no response", CONNECT_WITHIN),
-            Ok(None) => return Err(why),
-            Err(_) => {}
+        let Ok(finished) = timeout(HEAD_START, attempts.next()).await else { continue };
+        let Some(result) = finished else { return Err(why) };
+        match result.unwrap_or_else(|_| Err(late("no response", CONNECT_WITHIN))) {
+            Ok(connection) => return Ok(connection),
+            Err(error) => why = error,
         }
     }
 }

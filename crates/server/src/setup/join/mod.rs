@@ -190,19 +190,19 @@ async fn ask(
             let link = network.link(*id, at);
             let asked = ask_to_join(&link, token.member, address, asks, within);
             let asked = tokio::time::timeout(ANSWER_WITHIN, asked).await;
-            match asked {
-                Ok(Ok(Ok(()))) => return Ok(()),
-                Ok(Ok(Err(MemberChangeError::Refused(why)))) => return Err(JoinError::Refused(why)),
-                Ok(Ok(Err(error @ (MemberChangeError::NoLeader | MemberChangeError::Unauthenticated)))) => {
+            match asked.unwrap_or(Ok(Err(MemberChangeError::Unknown))) {
+                Ok(Ok(())) => return Ok(()),
+                Ok(Err(MemberChangeError::Refused(why))) => return Err(JoinError::Refused(why)),
+                Ok(Err(error @ (MemberChangeError::NoLeader | MemberChangeError::Unauthenticated))) => {
                     why.push(format!("member {id}: {error}"))
                 }
-                Ok(Err(error)) if !error.may_have_arrived => why.push(error.why),
+                Err(error) if !error.may_have_arrived => why.push(error.why),
                 // The request may have succeeded, so mark further requests as retries.
-                Ok(Err(error)) => {
+                Err(error) => {
                     asks = JoinAttempt::Again;
                     why.push(format!("member {id} at {at}: {}", error.why));
                 }
-                Ok(Ok(Err(MemberChangeError::Unknown))) | Err(_) => {
+                Ok(Err(MemberChangeError::Unknown)) => {
                     asks = JoinAttempt::Again;
                     why.push(format!("member {id} at {at} has not answered within {ANSWER_WITHIN:?}"));
                 }
