@@ -34,7 +34,7 @@ files_of() { # group
     pages)
       git ls-files 'docs/*.md' 'docs/*.png' 'docs/*.svg' ARCHITECTURE.md CONTRIBUTING.md SECURITY.md |
         grep -vFf <(git grep -hoE '[A-Za-z0-9_-]+\.md' -- tests '*/test/*' '*/tests/*' '*/tests.rs' clients/rust/src/lib.rs \
-          ':!*.md' ':!cli/tests/tidy' ':!tests/resume.sh' | sed 's,^,/,') || true
+          ':!*.md' ':!cli/tests/tidy' ':!tests/resume.sh' ':!tests/system/rig') || true
       ;;
     *) git ls-files "clients/$1" ;;
   esac

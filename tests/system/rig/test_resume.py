@@ -83,13 +83,13 @@ def test_other_code_runs_everything(repository: Repository) -> None:
 
 @pytest.mark.parametrize(
     ("file", "parts"),
-    [("docs/unread.md", []), ("docs/read.md", BOTH), ("clients/go/a.go", ["first"])],
+    [("CONTRIBUTING.md", []), ("SECURITY.md", BOTH), ("clients/go/a.go", ["first"])],
 )
 def test_part_ignores_its_groups(repository: Repository, file: str, parts: list[str]) -> None:
-    (repository.folder / "tests/test_page.py").write_text('open("docs/read.md")')
+    (repository.folder / "tests/test_page.py").write_text('open("SECURITY.md")')
     repository.commit()
     repository.test()
-    (repository.folder / file).parent.mkdir(parents=True)
+    (repository.folder / file).parent.mkdir(parents=True, exist_ok=True)
     (repository.folder / file).touch()
     repository.commit()
     assert repository.test() == parts
