@@ -7,7 +7,7 @@ import signal
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
-from rig import ROOT, Member, Relay, Tenure, new_folder, run_tenure
+from rig import ROOT, Member, Relay, Starting, Tenure, new_folder, run_tenure
 from rig.overlap import reporting
 
 from .client import Client, start_client
@@ -21,11 +21,8 @@ REPORTED_LINES = 60
 class Case:
     """Everything that a case starts ends with it."""
 
-    def __init__(
-        self, driver: Driver, stack: contextlib.AsyncExitStack, starting: asyncio.Semaphore
-    ) -> None:
+    def __init__(self, driver: Driver, stack: contextlib.AsyncExitStack) -> None:
         self._driver = driver
-        self._starting = starting
         self.stack = stack
         self.folder = new_folder(stack.enter_context(contextlib.ExitStack()))
         #: Each driver gets these environment variables.
@@ -38,12 +35,12 @@ class Case:
         started = start_client(
             self._driver.command, list(endpoints), self.log.append, self._driver.cores, **variables
         )
-        async with self._starting:
+        async with Starting():
             return await self.stack.enter_async_context(started)
 
     async def new_cluster(self, size: int = 1, **options: Any) -> Tenure:
         stack = self.stack.enter_context(contextlib.ExitStack())
-        async with self._starting:
+        async with Starting():
             return await asyncio.to_thread(Tenure, stack, size, **options)
 
     async def new_member_at(self, version: int) -> Member:
@@ -52,7 +49,7 @@ class Case:
         data = f"--data={self.folder}/data"
         stack = self.stack.enter_context(contextlib.ExitStack())
         member = Member(stack, self.folder, ["--dev", data])
-        async with self._starting:
+        async with Starting():
             await asyncio.to_thread(run_tenure, "restore", backup, data, "--allow-volatile-data")
             await asyncio.to_thread(member.restart)
         return member
@@ -64,11 +61,9 @@ class Case:
 
 
 @contextlib.asynccontextmanager
-async def start_case(
-    driver: Driver, starting: asyncio.Semaphore, seconds: float = TIME_LIMIT_SECONDS
-) -> AsyncIterator[Case]:
+async def start_case(driver: Driver, seconds: float = TIME_LIMIT_SECONDS) -> AsyncIterator[Case]:
     async with contextlib.AsyncExitStack() as stack:
-        case = Case(driver, stack, starting)
+        case = Case(driver, stack)
         with reporting(lambda: case.log[-REPORTED_LINES:]):
             async with asyncio.timeout(seconds):
                 yield case

@@ -1,6 +1,5 @@
 """The options that `run` passes on, and the shared fixtures."""
 
-import asyncio
 import contextlib
 from collections.abc import Iterator
 
@@ -66,18 +65,6 @@ def figures(driver: Driver, capsys: pytest.CaptureFixture[str]) -> Iterator[list
     with capsys.disabled():
         for line in lines:
             print(f"\n{driver.name}: {line}")
-
-
-@pytest.fixture(scope="module")
-def starting() -> asyncio.Lock:
-    """Drivers start one at a time, because a start needs much CPU time."""
-    return asyncio.Lock()
-
-
-@pytest.fixture(scope="module")
-def starting_few() -> asyncio.Semaphore:
-    """Two drivers start at a time."""
-    return asyncio.Semaphore(2)
 
 
 @pytest.fixture(scope="module")

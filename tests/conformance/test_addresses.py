@@ -74,7 +74,6 @@ def site() -> Iterator[Site]:
 @pytest.mark.parametrize(("fault", "retired", "ttl_ms"), CASES)
 async def test_name_outlasts_a_member(
     driver: Driver,
-    starting_few: asyncio.Semaphore,
     site: Site,
     fault: str,
     retired: int,
@@ -87,7 +86,7 @@ async def test_name_outlasts_a_member(
     names = Names(site.stack)
     names.publish({NAME: addresses})
     driver = dataclasses.replace(driver, command=[*names.launcher, *driver.command])
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         healthy = site.healthy
         failing = site.draining if fault == "draining" else healthy
         if fault == "frozen-leader":

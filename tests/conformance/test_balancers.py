@@ -59,11 +59,11 @@ async def connect(case: Case, server: Server) -> tuple[Client, Relay]:
 @overlap()
 @pytest.mark.parametrize("scheme", ["https", pytest.param("http", marks=pytest.mark.slow)])
 async def test_holder_outlasts_several_dead_dials(
-    driver: Driver, starting_few: asyncio.Semaphore, members: dict[str, Server], scheme: str
+    driver: Driver, members: dict[str, Server], scheme: str
 ) -> None:
     name = f"{driver.name}/outlasts"
     server = members[scheme]
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         client, relay = await connect(case, server)
         guard = await client.take(name=name, ttl_ms=TTL_MS)
         relay.stall()
@@ -74,11 +74,9 @@ async def test_holder_outlasts_several_dead_dials(
 
 
 @overlap()
-async def test_at_most_four_dials_are_open(
-    driver: Driver, starting_few: asyncio.Semaphore, members: dict[str, Server]
-) -> None:
+async def test_at_most_four_dials_are_open(driver: Driver, members: dict[str, Server]) -> None:
     """With TLS, no client can send a request on a swallowed connection, so each is a dial."""
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         client, relay = await connect(case, members["https"])
         names = [f"{driver.name}/limit/{number}" for number in range(2 * OPEN_DIALS_MAX)]
         guards = [await client.take(name=name, ttl_ms=TTL_MS) for name in names]
@@ -94,11 +92,9 @@ async def test_at_most_four_dials_are_open(
 @pytest.mark.exclusive
 @pytest.mark.namespaces
 @overlap(2)
-async def test_service_with_a_dead_member_costs_no_lease(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
+async def test_service_with_a_dead_member_costs_no_lease(driver: Driver) -> None:
     """All holders begin at one follower. The machines then die in turn, that one first."""
-    async with start_case(driver, starting_few, seconds=600) as case:
+    async with start_case(driver, seconds=600) as case:
         tenure = await case.new_cluster(3, secure=True)
         first = await asyncio.to_thread(tenure.follower)
         members = [first, *(member for member in tenure.members if member is not first)]

@@ -16,8 +16,8 @@ CASES = [driver.case() for driver in DRIVERS if driver.name in ("go", "java", "n
 
 @pytest.mark.parametrize("driver", CASES)
 @overlap(RUNNING_MAX)
-async def test_retry_is_prompt_and_keeps_the_member(driver: Driver, starting: asyncio.Lock) -> None:
-    async with start_rig(driver.command, 2, starting) as rig, asyncio.timeout(TIME_LIMIT_SECONDS):
+async def test_retry_is_prompt_and_keeps_the_member(driver: Driver) -> None:
+    async with start_rig(driver.command, 2) as rig, asyncio.timeout(TIME_LIMIT_SECONDS):
         rig.cluster.on("claim", fail("held"))
         # The first pause would outlast the call.
         failures = [fail("no_leader", revision="1", retry_after_ms=ms) for ms in (600_000, 1)]

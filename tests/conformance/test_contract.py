@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 
 import pytest
+from rig import Starting
 from rig.overlap import Loop, overlap
 
 from .capabilities import locks
@@ -45,10 +46,9 @@ HEAD_START_RESPONSES = 15
 class Bench:
     """The servers, and one shared driver of each client, which its first test starts."""
 
-    def __init__(self, servers: Servers, starting: asyncio.Semaphore) -> None:
+    def __init__(self, servers: Servers) -> None:
         self.stack = contextlib.AsyncExitStack()
         self._servers = servers
-        self._starting = starting
         self._subjects: dict[str, asyncio.Task[Subject]] = {}
 
     async def perform(self, driver: Driver, test: rows.Test) -> None:
@@ -65,21 +65,21 @@ class Bench:
 
     async def _start(self, driver: Driver) -> Subject:
         started = start_client(driver.command, [self._servers.home.endpoint], lambda _: None)
-        async with self._starting, asyncio.timeout(TIME_LIMIT_SECONDS):
+        async with Starting(), asyncio.timeout(TIME_LIMIT_SECONDS):
             client = await self.stack.enter_async_context(started)
-        return Subject(driver.name, driver.command, client, self._starting, driver.lacks)
+        return Subject(driver.name, driver.command, client, driver.lacks)
 
     async def _head_start(self) -> float:
         # A backlog of drivers that wait for their start would use up the tests' time limits.
-        async with self._starting:
+        async with Starting():
             asked_at = time.monotonic()
         await self._servers.home.ask("hello")
         return max(HEAD_START_SECONDS, HEAD_START_RESPONSES * (time.monotonic() - asked_at))
 
 
 @pytest.fixture(scope="module")
-def bench(loop: Loop, servers: Servers, starting_few: asyncio.Semaphore) -> Iterator[Bench]:
-    bench = Bench(servers, starting_few)
+def bench(loop: Loop, servers: Servers) -> Iterator[Bench]:
+    bench = Bench(servers)
     yield bench
     loop.run(bench.stack.aclose())
 

@@ -124,7 +124,6 @@ class Site:
         self.tenure = Tenure(stack, 3, secure=True, variables=variables)
         self.urls = {"leader": self.tenure.leader().url, "follower": self.tenure.follower().url}
         self.api = Api(self.urls["leader"], self.tenure)
-        self.starting = asyncio.Semaphore(2)
 
 
 @pytest.fixture(scope="module")
@@ -135,7 +134,7 @@ def site() -> Iterator[Site]:
 
 @contextlib.asynccontextmanager
 async def start(site: Site, driver: Driver) -> AsyncIterator[Case]:
-    async with start_case(driver, site.starting, TIME_LIMIT_SECONDS) as case:
+    async with start_case(driver, TIME_LIMIT_SECONDS) as case:
         case.variables["TENURE_CA"] = str(site.tenure.ca)
         yield case
 

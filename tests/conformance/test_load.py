@@ -90,7 +90,7 @@ async def start_pair(case: Case, **variables: str) -> tuple[Server, Client]:
 async def start_holder(
     driver: Driver, ttl_ms: int = HELD_TTL_MS
 ) -> AsyncIterator[tuple[Server, Client]]:
-    async with start_case(driver, asyncio.Semaphore(), TIME_LIMIT_SECONDS) as case:
+    async with start_case(driver, TIME_LIMIT_SECONDS) as case:
         server, client = await start_pair(case)
         guard = await client.take("acquire", name="held", ttl_ms=ttl_ms)
         yield server, client
@@ -153,7 +153,7 @@ def test_burst_in_a_cold_jvm(driver: Driver, loop: Loop, figures: list[str]) -> 
     cold = dataclasses.replace(driver, command=command, cores=0.25)
 
     async def test() -> None:
-        async with start_case(cold, asyncio.Semaphore(), TIME_LIMIT_SECONDS) as case:
+        async with start_case(cold, TIME_LIMIT_SECONDS) as case:
             _, client = await start_pair(case, DRIVER_OPEN="1")
             guard, _ = await asyncio.gather(
                 client.take("acquire", name="held", ttl_ms=HELD_TTL_MS),

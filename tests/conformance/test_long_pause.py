@@ -1,6 +1,5 @@
 """A waiter over HTTP closes its request at a silent member, so it must return in time."""
 
-import asyncio
 from itertools import pairwise
 
 import pytest
@@ -17,11 +16,9 @@ OVER_HTTP = [driver.case() for driver in DRIVERS if driver.name in ("go", "node"
 @pytest.mark.slow
 @overlap()
 @pytest.mark.parametrize("driver", OVER_HTTP)
-async def test_waiter_keeps_dialling_its_silent_member(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
+async def test_waiter_keeps_dialling_its_silent_member(driver: Driver) -> None:
     """A member that resumes keeps the place of an absent waiter for only 5 s."""
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         [member] = (await case.new_cluster()).members
         api = Api(member.url)
         client, [relay] = await connect(case, [member], "job")

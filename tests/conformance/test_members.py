@@ -55,11 +55,9 @@ async def keep_full(stack: contextlib.AsyncExitStack, *servers: Api) -> None:
         if op not in driver.lacks
     ],
 )
-async def test_holder_outlasts_a_full_member(
-    driver: Driver, starting_few: asyncio.Semaphore, op: str
-) -> None:
+async def test_holder_outlasts_a_full_member(driver: Driver, op: str) -> None:
     """Each of these operations occupies a connection before the holder's first extend."""
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         server = Server(await case.new_cluster(variables=LIMIT))
         await server.occupy("taken")
         client = await case.new_client(server.endpoint)
@@ -101,11 +99,9 @@ class Failover:
 
 @overlap()
 @each_driver
-async def test_holder_fails_over_to_full_members(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
+async def test_holder_fails_over_to_full_members(driver: Driver) -> None:
     """The full members reject the client's waiter, which must not disturb its extends."""
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         failover = await Failover.prepare(case)
         client = await case.new_client(*failover.endpoints)
         release = await failover.first.occupy("taken")
@@ -125,8 +121,8 @@ async def test_holder_fails_over_to_full_members(
 
 
 @overlap()
-async def test_tenure_run_fails_over_to_full_members(starting_few: asyncio.Semaphore) -> None:
-    async with start_case(EMPTY, starting_few) as case:
+async def test_tenure_run_fails_over_to_full_members() -> None:
+    async with start_case(EMPTY) as case:
         failover = await Failover.prepare(case)
         run = Process(case.stack.enter_context(contextlib.ExitStack()), case.folder / "run.log")
         command = ["sh", "-c", "echo started; exec sleep infinity"]
@@ -144,10 +140,8 @@ async def test_tenure_run_fails_over_to_full_members(starting_few: asyncio.Semap
 
 @overlap()
 @each_driver
-async def test_new_client_leaves_a_full_member(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
-    async with start_case(driver, starting_few) as case, contextlib.AsyncExitStack() as watches:
+async def test_new_client_leaves_a_full_member(driver: Driver) -> None:
+    async with start_case(driver) as case, contextlib.AsyncExitStack() as watches:
         full, other, _ = (await case.new_cluster(3, variables=LIMIT)).members
         await Api(full.url).ask("leases")
         await fill(watches, Api(full.url))
@@ -171,10 +165,8 @@ async def acquires_directly(client: Client, api: Api) -> bool:
 
 @overlap()
 @each_driver
-async def test_early_client_learns_the_first_version(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
-    async with start_case(driver, starting_few) as case:
+async def test_early_client_learns_the_first_version(driver: Driver) -> None:
+    async with start_case(driver) as case:
         # One of three new members has no quorum, and so no version.
         tenure = await case.new_cluster(3)
         tenure.kill()
@@ -199,10 +191,8 @@ async def test_early_client_learns_the_first_version(
 @pytest.mark.slow
 @overlap()
 @each_driver
-async def test_running_client_learns_of_an_upgrade(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
-    async with start_case(driver, starting_few) as case:
+async def test_running_client_learns_of_an_upgrade(driver: Driver) -> None:
+    async with start_case(driver) as case:
         member = await case.new_member_at(DIRECT_VERSION - 1)
         api = Api(member.url)
         client = await case.new_client(member.address)

@@ -10,7 +10,7 @@ from typing import Any
 
 import aiohttp
 import pytest
-from rig import ROOT, TENURE_BIN, WAIT_SECONDS_MAX, Tenure, eventually
+from rig import ROOT, TENURE_BIN, WAIT_SECONDS_MAX, Starting, Tenure, eventually
 
 from .client import Client, Request, start_client
 from .drivers import DRIVERS, Driver
@@ -56,7 +56,7 @@ class Service:
         self._name = f"billing/{driver.name}"
         self.leads = asyncio.Event()
 
-    async def run(self, is_full: asyncio.Event, starting: asyncio.Lock) -> None:
+    async def run(self, is_full: asyncio.Event) -> None:
         async with self._leader() as (client, lead):
             self.leads.set()
             await is_full.wait()
@@ -65,7 +65,7 @@ class Service:
             assert lead.events == [{"started": before["token"]}], self._name
             await client.send("stop", call=lead.id)
             await lead.response
-        async with starting, asyncio.timeout(WAIT_SECONDS_MAX), self._leader() as (client, _):
+        async with Starting(), asyncio.timeout(WAIT_SECONDS_MAX), self._leader() as (client, _):
             job = f"{self._name}/job"
             watch = client.send("watch", name=job, after=await self._api.revision())
             await client.release(await client.take("occurrence", name=job, key="new"))
@@ -101,8 +101,6 @@ async def run_beside(tenure: Tenure, fault: str) -> None:
     tls.load_verify_locations(tenure.ca)
     connector = aiohttp.TCPConnector(limit=0, ssl=tls)
     is_full = asyncio.Event()
-    # A start needs much CPU time, so the services restart one at a time.
-    starting = asyncio.Lock()
     async with (
         aiohttp.ClientSession(headers=headers, connector=connector) as http,
         asyncio.TaskGroup() as tasks,
@@ -110,7 +108,7 @@ async def run_beside(tenure: Tenure, fault: str) -> None:
         services = []
         for driver in DRIVERS:
             service = Service(tenure, driver)
-            services.append(tasks.create_task(service.run(is_full, starting)))
+            services.append(tasks.create_task(service.run(is_full)))
             await service.leads.wait()
         leaks: list[asyncio.Task[None]] = []
         neighbour = Neighbour(tenure, http, lambda work: leaks.append(tasks.create_task(work)))

@@ -17,7 +17,7 @@ import csv
 from collections.abc import AsyncIterator
 
 import pytest
-from rig import Tenure, eventually, reserve_address
+from rig import Starting, Tenure, eventually, reserve_address
 from rig.overlap import overlap, reporting
 
 from .client import Client, start_client
@@ -106,13 +106,13 @@ class ProxiedCluster:
 
 @contextlib.asynccontextmanager
 async def start(
-    driver: Driver, starting: asyncio.Lock, *holders: str
+    driver: Driver, *holders: str
 ) -> AsyncIterator[tuple[ProxiedCluster, dict[str, Client]]]:
     log: list[str] = []
     clients = {}
     with contextlib.ExitStack() as servers, reporting(lambda: log):
         async with contextlib.AsyncExitStack() as stack:
-            async with starting, asyncio.timeout(TIME_LIMIT_SECONDS):
+            async with Starting(), asyncio.timeout(TIME_LIMIT_SECONDS):
                 cluster = await asyncio.to_thread(ProxiedCluster, servers)
                 for holder in holders:
                     started = start_client(driver.command, cluster.routes[holder], log.append)
@@ -143,17 +143,17 @@ async def keeping_order(api: Api, clients: dict[str, Client]) -> AsyncIterator[N
 
 
 @overlap()
-async def test_cut_waits(driver: Driver, starting: asyncio.Lock) -> None:
+async def test_cut_waits(driver: Driver) -> None:
     async with (
-        start(driver, starting, "proxied", "steady") as (cluster, clients),
+        start(driver, "proxied", "steady") as (cluster, clients),
         keeping_order(cluster.follower, clients),
     ):
         await cluster.cut_repeatedly()
 
 
 @overlap()
-async def test_stopped_leader(driver: Driver, starting: asyncio.Lock) -> None:
-    async with start(driver, starting, "direct", "proxied", "steady") as (cluster, clients):
+async def test_stopped_leader(driver: Driver) -> None:
+    async with start(driver, "direct", "proxied", "steady") as (cluster, clients):
         await cluster.stop_cutting()
         async with keeping_order(cluster.follower, clients):
             await asyncio.to_thread(cluster.leader.stop)

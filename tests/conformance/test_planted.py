@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Iterator
 
 import pytest
-from rig import new_folder
+from rig import Starting, new_folder
 from rig.overlap import overlap
 
 from .capabilities import trial as rows
@@ -49,9 +49,9 @@ def test_bugs_name_real_tests_and_all_tests_of_rules() -> None:
 @needs_preload
 @overlap(rules.RUNNING_MAX)
 @pytest.mark.parametrize(("bug", "test"), RULE_CASES)
-async def test_rule_catches(bug: Bug, test: rules.Test, starting: asyncio.Lock) -> None:
+async def test_rule_catches(bug: Bug, test: rules.Test) -> None:
     with planted(bug) as command:
-        async with rules.start_rig(command, test.members, starting) as rig:
+        async with rules.start_rig(command, test.members) as rig:
             with pytest.raises(Exception):  # noqa: B017 (any exception fails a test of a rule)
                 await test.perform(rig)
 
@@ -60,15 +60,13 @@ async def test_rule_catches(bug: Bug, test: rules.Test, starting: asyncio.Lock) 
 @needs_preload
 @overlap()
 @pytest.mark.parametrize(("bug", "test"), ROW_CASES)
-async def test_row_catches(
-    bug: Bug, test: rows.Test, servers: Servers, starting_few: asyncio.Semaphore
-) -> None:
+async def test_row_catches(bug: Bug, test: rows.Test, servers: Servers) -> None:
     async with contextlib.AsyncExitStack() as stack:
         command = stack.enter_context(planted(bug))
-        async with starting_few:
+        async with Starting():
             started = start_client(command, [servers.home.endpoint], lambda _: None)
             client = await stack.enter_async_context(started)
-        subject = rows.Subject(bug.name, command, client, starting_few)
+        subject = rows.Subject(bug.name, command, client)
         async with test.trial(subject, servers) as trial:
             with pytest.raises((AssertionError, TimeoutError)):
                 await test.perform(trial, rules.TIME_LIMIT_SECONDS)
@@ -78,10 +76,8 @@ async def test_row_catches(
 @needs_preload
 @overlap(scenarios.RUNNING_MAX)
 @pytest.mark.parametrize(("bug", "test"), SCHEDULE_CASES)
-async def test_schedule_catches(
-    bug: Bug, test: scenarios.Test, starting_few: asyncio.Semaphore
-) -> None:
+async def test_schedule_catches(bug: Bug, test: scenarios.Test) -> None:
     with planted(bug) as command:
-        async with test.fleet(Driver(bug.name, command), starting_few) as fleet:
+        async with test.fleet(Driver(bug.name, command)) as fleet:
             with pytest.raises((AssertionError, TimeoutError)):
                 await asyncio.wait_for(test.body(fleet), scenarios.TIME_LIMIT_SECONDS)

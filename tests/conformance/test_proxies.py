@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
-from rig import TENURE_BIN, Relay, eventually
+from rig import TENURE_BIN, Relay, Starting, eventually
 from rig.overlap import overlap, reporting
 
 from .client import LONG_TTL_MS, Client, start_client, success
@@ -49,10 +49,10 @@ class Route:
             self._variables["TENURE_CERT"] = str(site.tenure.certificate)
             self._variables["TENURE_KEY"] = str(site.tenure.key)
 
-    async def client(self, driver: Driver, starting: asyncio.Lock, endpoint: str = "") -> Client:
+    async def client(self, driver: Driver, endpoint: str = "") -> Client:
         endpoints = [endpoint or self.gateway.endpoint]
         started = start_client(driver.command, endpoints, self._log.append, **self._variables)
-        async with starting:
+        async with Starting():
             return await self._stack.enter_async_context(started)
 
     async def relay(self) -> Relay:
@@ -108,11 +108,9 @@ async def through(site: Site, proxy: str) -> AsyncIterator[Route]:
 @overlap()
 @documented_proxies
 @pytest.mark.parametrize("driver", SESSION_CASES + HTTP_CASES)
-async def test_client_outlasts_a_silence(
-    site: Site, proxy: str, driver: Driver, starting: asyncio.Lock
-) -> None:
+async def test_client_outlasts_a_silence(site: Site, proxy: str, driver: Driver) -> None:
     async with through(site, proxy) as route:
-        client = await route.client(driver, starting)
+        client = await route.client(driver)
         lease = f"{proxy}/{driver.name}"
         won, done = await site.occupy(f"{lease}/won"), await site.occupy(f"{lease}/done")
         event = client.send("watch", name=won["name"], after=await site.revision())
@@ -192,17 +190,17 @@ async def watch_a_claim(site: Site, client: Client, name: str) -> Json:
 
 @overlap()
 @pytest.mark.parametrize("driver", HTTP_CASES)
-async def test_watch_passes(site: Site, driver: Driver, starting: asyncio.Lock) -> None:
+async def test_watch_passes(site: Site, driver: Driver) -> None:
     async with through(site, "default") as route:
-        client = await route.client(driver, starting)
+        client = await route.client(driver)
         success(await watch_a_claim(site, client, f"default/{driver.name}"))
 
 
 @overlap()
 @pytest.mark.parametrize("driver", HTTP_CASES)
-async def test_buffered_watch_fails(site: Site, driver: Driver, starting: asyncio.Lock) -> None:
+async def test_buffered_watch_fails(site: Site, driver: Driver) -> None:
     async with through(site, "buffering") as route:
-        client = await route.client(driver, starting)
+        client = await route.client(driver)
         failure = await watch_a_claim(site, client, f"buffering/{driver.name}")
         assert failure.get("error") == "unavailable" and "buffering" in failure["message"], failure
 
@@ -211,11 +209,11 @@ async def test_buffered_watch_fails(site: Site, driver: Driver, starting: asynci
 @overlap()
 @pytest.mark.parametrize("driver", HTTP_CASES)
 async def test_waiter_without_heartbeats_repeats_its_acquire_once(
-    site: Site, driver: Driver, starting: asyncio.Lock
+    site: Site, driver: Driver
 ) -> None:
     async with through(site, "buffering") as route:
         relay = await route.relay()
-        client = await route.client(driver, starting, relay.address)
+        client = await route.client(driver, relay.address)
         name = (await site.occupy(f"buffering/{driver.name}/waiter"))["name"]
         client.ask("acquire", name=name, ttl_ms=1_000)
 
@@ -236,9 +234,7 @@ async def test_waiter_without_heartbeats_repeats_its_acquire_once(
 
 @overlap()
 @pytest.mark.parametrize("driver", SESSION_CASES)
-async def test_missing_upgrade_is_explained(
-    site: Site, driver: Driver, starting: asyncio.Lock
-) -> None:
+async def test_missing_upgrade_is_explained(site: Site, driver: Driver) -> None:
     async with through(site, "default") as route:
-        failure = await (await route.client(driver, starting)).ask()
+        failure = await (await route.client(driver)).ask()
         assert "proxy must forward WebSocket" in failure.get("message", ""), failure

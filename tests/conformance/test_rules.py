@@ -1,6 +1,5 @@
 """Tests clients against the rules in docs/internals/writing-a-client.md, with fake members."""
 
-import asyncio
 import re
 import shlex
 
@@ -41,8 +40,8 @@ def test_each_rule_has_a_section_and_a_test() -> None:
 
 
 @overlap(rules.RUNNING_MAX)
-async def test_rule(driver: Driver, test: rules.Test, starting: asyncio.Lock) -> None:
-    async with rules.start_rig(driver.command, test.members, starting) as rig:
+async def test_rule(driver: Driver, test: rules.Test) -> None:
+    async with rules.start_rig(driver.command, test.members) as rig:
         await test.perform(rig)
         if driver in SYNC_PATHS:
             check_path(driver, "\n".join(rig.transcript))

@@ -18,8 +18,6 @@ CASES = [
 
 @overlap(scenarios.RUNNING_MAX)
 @pytest.mark.parametrize(("driver", "test"), CASES)
-async def test_schedule(
-    driver: Driver, test: scenarios.Test, starting_few: asyncio.Semaphore
-) -> None:
-    async with test.fleet(driver, starting_few) as fleet:
+async def test_schedule(driver: Driver, test: scenarios.Test) -> None:
+    async with test.fleet(driver) as fleet:
         await asyncio.wait_for(test.body(fleet), scenarios.TIME_LIMIT_SECONDS)

@@ -1,6 +1,5 @@
 """Tests that no client prints a file's content that was given in place of its path."""
 
-import asyncio
 import base64
 import contextlib
 import json
@@ -47,9 +46,9 @@ def tenure() -> Iterator[Tenure]:
 @pytest.mark.parametrize(("variable", "encoding"), CASES)
 @pytest.mark.parametrize("driver", [driver.case() for driver in DRIVERS])
 async def test_content_in_place_of_a_path(
-    driver: Driver, starting_few: asyncio.Semaphore, tenure: Tenure, variable: str, encoding: str
+    driver: Driver, tenure: Tenure, variable: str, encoding: str
 ) -> None:
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         files = {"TENURE_CA": tenure.ca}
         if variable == "TENURE_ACCESS_FILE":
             token = tenure.token_file.read_text().strip()

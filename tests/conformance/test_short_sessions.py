@@ -25,10 +25,8 @@ SECONDS = 8
 @overlap()
 @pytest.mark.parametrize("driver", CASES)
 @pytest.mark.parametrize("endpoints", [1, pytest.param(2, marks=pytest.mark.slow)])
-async def test_waiter_rests_between_short_sessions(
-    driver: Driver, starting_few: asyncio.Semaphore, endpoints: int
-) -> None:
-    async with start_case(driver, starting_few) as case:
+async def test_waiter_rests_between_short_sessions(driver: Driver, endpoints: int) -> None:
+    async with start_case(driver) as case:
         limit = {"TENURE_LIMITS_CONNECTIONS": str(CONNECTIONS_MAX)}
         server = Server(await case.new_cluster(variables=limit))
         release = await server.occupy("job")

@@ -57,9 +57,9 @@ def messages_sent(relays: Sequence[Relay]) -> int:
     return sum(len(connection.sent) for relay in relays for connection in relay.connections)
 
 
-async def time_free_lock(driver: Driver, starting: asyncio.Semaphore, role: str) -> float:
+async def time_free_lock(driver: Driver, role: str) -> float:
     """Stops the client's member, and returns the seconds that a free lock then takes."""
-    async with start_case(driver, starting) as case:
+    async with start_case(driver) as case:
         tenure = await case.new_cluster(3)
         silent = await asyncio.to_thread(tenure.leader if role == "leader" else tenure.follower)
         others = [member for member in tenure.members if member is not silent]
@@ -105,26 +105,22 @@ async def time_takeover(
 @overlap()
 @each_layout
 async def test_standby_leaves_a_member_that_falls_silent(
-    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure, layout: str
+    driver: Driver, shared: Tenure, layout: str
 ) -> None:
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         seconds = await time_takeover(case, shared, f"{driver.name}/standby/{layout}", layout)
         assert seconds < TOLERATED_SECONDS
 
 
 @overlap(2)
-async def test_free_lock_leaves_a_silent_leader(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
-    assert await time_free_lock(driver, starting_few, "leader") < TOLERATED_SECONDS
+async def test_free_lock_leaves_a_silent_leader(driver: Driver) -> None:
+    assert await time_free_lock(driver, "leader") < TOLERATED_SECONDS
 
 
 @overlap()
-async def test_short_timeouts_leave_a_silent_member(
-    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure
-) -> None:
+async def test_short_timeouts_leave_a_silent_member(driver: Driver, shared: Tenure) -> None:
     name = f"{driver.name}/short"
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         client, relays = await connect(case, shared.members, name)
         relays[0].silence()
         began = time.monotonic()
@@ -137,10 +133,10 @@ async def test_short_timeouts_leave_a_silent_member(
 
 @overlap()
 async def test_many_calls_leave_a_silent_member_with_one_warning(
-    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure
+    driver: Driver, shared: Tenure
 ) -> None:
     name = f"{driver.name}/many"
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         client, relays = await connect(case, shared.members, name)
         relays[0].silence()
         calls = [client.ask("acquire", name=f"{name}/{number}") for number in range(8)]
@@ -169,10 +165,8 @@ async def ahead_of_a_rival(api: Api, name: str) -> AsyncIterator[None]:
 
 
 @overlap()
-async def test_waiter_takes_its_place_to_another_member(
-    driver: Driver, starting_few: asyncio.Semaphore
-) -> None:
-    async with start_case(driver, starting_few) as case:
+async def test_waiter_takes_its_place_to_another_member(driver: Driver) -> None:
+    async with start_case(driver) as case:
         # An election would lose the queue, so both relays lead to the only member.
         [member] = (await case.new_cluster()).members
         api = Api(member.url)
@@ -194,11 +188,11 @@ async def test_waiter_takes_its_place_to_another_member(
 @overlap()
 @pytest.mark.parametrize("pause_seconds", [0, 3], ids=["running", "paused"])
 async def test_waiter_stays_quietly_at_a_healthy_member(
-    driver: Driver, starting_few: asyncio.Semaphore, shared: Tenure, pause_seconds: int
+    driver: Driver, shared: Tenure, pause_seconds: int
 ) -> None:
     name = f"{driver.name}/healthy-{pause_seconds}"
     api = Api(shared.members[0].url)
-    async with start_case(driver, starting_few) as case:
+    async with start_case(driver) as case:
         client, relays = await connect(case, shared.members, name)
         await api.occupy(name)
         acquire_is_sent = relays[0].delay_next()
@@ -222,7 +216,7 @@ async def test_waiter_stays_quietly_at_a_healthy_member(
 @pytest.mark.exclusive
 @pytest.mark.parametrize("role", ["follower", "leader"])
 def test_time_of_a_free_lock(driver: Driver, loop: Loop, figures: list[str], role: str) -> None:
-    seconds = loop.run(time_free_lock(driver, asyncio.Semaphore(), role))
+    seconds = loop.run(time_free_lock(driver, role))
     figures.append(f"a free lock took {seconds:.2f} s with a silent {role}")
     assert seconds <= PROMISED_SECONDS
 
@@ -235,7 +229,7 @@ def test_time_of_a_takeover(
     driver: Driver, loop: Loop, figures: list[str], layout: str, waited: int
 ) -> None:
     async def measure() -> float:
-        async with start_case(driver, asyncio.Semaphore()) as case:
+        async with start_case(driver) as case:
             tenure = await case.new_cluster(3)
             return await time_takeover(case, tenure, "job", layout, waited=waited, freezes=True)
 

@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from rig import Relay, Tenure, eventually
+from rig import Relay, Starting, Tenure, eventually
 from rig.overlap import reporting
 
 from ..client import LONG_TTL_MS, Client, Guard, Request, start_client, success
@@ -108,8 +108,6 @@ class Subject:
     command: list[str]
     #: The driver that the tests share. It uses the server `home`.
     driver: Client
-    #: Only a few drivers start at a time, because a start needs much CPU time.
-    starting: asyncio.Semaphore
     #: As in `Driver`.
     lacks: Sequence[str] = ()
     #: Each test holds this during its head start.
@@ -138,7 +136,7 @@ class Trial:
     async def new_client(self, *endpoints: str, **variables: str) -> Caller:
         """Starts another driver, with these environment variables."""
         driver = start_client(self._subject.command, list(endpoints), self.log.append, **variables)
-        async with self._subject.starting:
+        async with Starting():
             return Caller(await self._stack.enter_async_context(driver), self)
 
     async def new_server(self) -> Server:

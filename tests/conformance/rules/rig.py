@@ -11,7 +11,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 
-from rig import eventually
+from rig import Starting, eventually
 from rig.overlap import reporting
 
 from ..client import Client, start_client
@@ -62,11 +62,11 @@ class Rig:
 
 
 @contextlib.asynccontextmanager
-async def start_rig(command: list[str], members: int, starting: asyncio.Lock) -> AsyncIterator[Rig]:
+async def start_rig(command: list[str], members: int) -> AsyncIterator[Rig]:
     async with contextlib.AsyncExitStack() as stack:
         rig = Rig(command, stack)
         with reporting(lambda: rig.transcript[:60]):
-            async with starting, asyncio.timeout(TIME_LIMIT_SECONDS):
+            async with Starting(), asyncio.timeout(TIME_LIMIT_SECONDS):
                 await rig.start(members)
             yield rig
 

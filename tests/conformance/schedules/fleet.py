@@ -148,8 +148,8 @@ class Test:
         return self.body.__name__
 
     @contextlib.asynccontextmanager
-    async def fleet(self, driver: Driver, starting: asyncio.Semaphore) -> AsyncIterator[Fleet]:
-        async with start_case(driver, starting, START_SECONDS + TIME_LIMIT_SECONDS) as case:
+    async def fleet(self, driver: Driver) -> AsyncIterator[Fleet]:
+        async with start_case(driver, START_SECONDS + TIME_LIMIT_SECONDS) as case:
             if self.version:
                 member = await case.new_member_at(self.version)
             else:

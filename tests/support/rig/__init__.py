@@ -10,6 +10,7 @@ from .member import Member, request
 from .postgres import Database, Postgres
 from .process import Process, new_folder, reserve_address, start_server
 from .relay import Relay
+from .starts import Starting
 from .waiting import WAIT_SECONDS_MAX, eventually, until
 
 __all__ = [
@@ -23,6 +24,7 @@ __all__ = [
     "Postgres",
     "Process",
     "Relay",
+    "Starting",
     "Tenure",
     "attempt_tenure",
     "delayed",

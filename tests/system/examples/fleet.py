@@ -4,12 +4,11 @@ All workers append their output to one file, so the order of its lines is the or
 """
 
 import contextlib
-import fcntl
 import itertools
 import os
 import re
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from rig import new_folder, until
@@ -30,14 +29,6 @@ class Event:
     lease: str
     #: None for the programs in tests/system/peers that have no token.
     token: int | None
-
-
-@contextlib.contextmanager
-def starting() -> Iterator[None]:
-    """A lock across tests. Only the start of a job needs much CPU time, so one starts at a time."""
-    with open(__file__) as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        yield
 
 
 class Fleet:

@@ -4,10 +4,10 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from rig import Member, run_tenure, until
+from rig import Member, Starting, run_tenure, until
 
 from .counter import Counter
-from .fleet import Event, Fleet, starting
+from .fleet import Event, Fleet
 
 #: How long the rig watches a resumed worker for steps under its old grants: four steps.
 WATCH_SECONDS = 2
@@ -36,7 +36,7 @@ class Trial:
     excused: set[int | None] = field(default_factory=set)
 
     def start(self, workers: int) -> None:
-        with starting():
+        with Starting():
             self.fleet.start(workers)
             self.fleet.wait_for_first_step()
 

@@ -8,10 +8,10 @@ import time
 from pathlib import Path
 
 import pytest
-from rig import ROOT, run, until
+from rig import ROOT, Starting, run, until
 
 from ..examples.counter import Counter
-from ..examples.fleet import Event, Fleet, starting
+from ..examples.fleet import Event, Fleet
 from . import stores
 
 pytestmark = [pytest.mark.slow, pytest.mark.workers(6)]
@@ -99,7 +99,7 @@ def install() -> None:
 def test_page_has_length_and_outcome(stack: contextlib.ExitStack, library: str, job: str) -> None:
     start_store, folder = LIBRARIES[library]
     program = folder / f"{job}.py"
-    with starting():
+    with Starting():
         database = Counter(stack) if job.startswith("counter") else None
         environment = start_store(stack) | ({"DATABASE_URL": database.url} if database else {})
         fleet = Fleet(stack, job, [f"{ENVIRONMENT}/bin/python", str(program)], environment)

@@ -63,3 +63,25 @@ def test_failure_counts_and_hides_no_other_test(tmp_path: Path, marker: str, bod
 
 def test_failed_import_is_no_empty_selection(tmp_path: Path) -> None:
     assert run_suite(tmp_path, "1 / 0") == pytest.ExitCode.TESTS_FAILED
+
+
+def test_starts_wait_for_other_processes(tmp_path: Path) -> None:
+    source = """
+        import asyncio, subprocess, sys
+
+        async def start(seconds):
+            async with asyncio.timeout(seconds), rig.Starting():
+                pass
+
+        def test():
+            hold = "import rig\\nwith rig.Starting(): print(flush=True); input()"
+            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+            with subprocess.Popen([sys.executable, "-c", hold], **pipes) as other, rig.Starting():
+                other.stdout.readline()
+                with pytest.raises(TimeoutError):
+                    asyncio.run(start(0.5))
+                other.kill()
+                # The cancelled start gets the free slot first, and must not keep it.
+                asyncio.run(start(rig.WAIT_SECONDS_MAX))
+    """
+    assert run_suite(tmp_path, source, XDG_CACHE_HOME=str(tmp_path)) == 0
