@@ -9,6 +9,8 @@ fix:
     cargo fmt --all
     cargo clippy --workspace --lib --bins --test '*' --examples --benches --fix --allow-dirty --allow-staged
     UPDATE_GOLDENFILES=1 cargo nextest run -E 'binary(main) & (test(/^scripts::/) + package(server) & test(/^(juju|openapi)::/)) + test(golden_file) + test(introspection::engine) + test(page_matches)'
+    tests/venv target/venv tests/requirements.txt
+    git ls-files -z '*.py' | xargs -0 target/venv/bin/ruff format --quiet --force-exclude
     tests/monitoring/run fix
     clients/go/run fix
     clients/node/run fix

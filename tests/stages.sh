@@ -14,7 +14,7 @@ part() { # name, needs, command
   needs[$1]=$2 command[$1]=$3
 }
 
-stage quick '' quick 'the Rust tests that need no other program'
+stage quick '' quick 'the short Rust tests that need no other program'
 stage lints --ci 'lints java-lints book' 'formats, linters and type checkers; the links of the book'
 stage clippy --ci 'clippy doctests' 'clippy, and the examples in doc comments'
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
