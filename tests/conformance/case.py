@@ -7,13 +7,12 @@ import signal
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
-from rig import ROOT, Member, Relay, Starting, Tenure, new_folder, run_tenure
+from rig import ROOT, Member, Relay, Starting, Tenure, new_folder, run_tenure, time_limit
 from rig.overlap import reporting
 
 from .client import Client, start_client
 from .drivers import Driver
 
-#: A case also waits while the others start their clusters and drivers.
 TIME_LIMIT_SECONDS = 300
 REPORTED_LINES = 60
 
@@ -65,7 +64,7 @@ async def start_case(driver: Driver, seconds: float = TIME_LIMIT_SECONDS) -> Asy
     async with contextlib.AsyncExitStack() as stack:
         case = Case(driver, stack)
         with reporting(lambda: case.log[-REPORTED_LINES:]):
-            async with asyncio.timeout(seconds):
+            async with time_limit(seconds):
                 yield case
 
 

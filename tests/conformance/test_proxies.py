@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
-from rig import TENURE_BIN, Relay, Starting, eventually
+from rig import TENURE_BIN, Relay, Starting, eventually, time_limit
 from rig.overlap import overlap, reporting
 
 from .client import LONG_TTL_MS, Client, start_client, success
@@ -99,7 +99,7 @@ class Route:
 
 @contextlib.asynccontextmanager
 async def through(site: Site, proxy: str) -> AsyncIterator[Route]:
-    async with contextlib.AsyncExitStack() as stack, asyncio.timeout(TIME_LIMIT_SECONDS):
+    async with contextlib.AsyncExitStack() as stack, time_limit(TIME_LIMIT_SECONDS):
         route = Route(stack, site, proxy)
         stack.enter_context(reporting(route.logs))
         yield route

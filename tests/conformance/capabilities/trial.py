@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from rig import Relay, Starting, Tenure, eventually
+from rig import Relay, Starting, Tenure, eventually, time_limit
 from rig.overlap import reporting
 
 from ..client import LONG_TTL_MS, Client, Guard, Request, start_client, success
@@ -214,14 +214,17 @@ class Test:
 
     async def perform(self, trial: Trial, seconds: int = TIME_LIMIT_SECONDS) -> None:
         """Runs a test. An `unsupported` ends it, even in a response that the test does not read."""
-        body = asyncio.ensure_future(self.body(trial))
+
+        async def limited() -> None:
+            async with time_limit(seconds):
+                await self.body(trial)
+
+        body = asyncio.ensure_future(limited())
         endings: list[asyncio.Future[None] | asyncio.Future[str]] = [body, trial.unsupported]
-        await asyncio.wait(endings, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait(endings, return_when=asyncio.FIRST_COMPLETED)
         body.cancel()
         try:
             await body
-        except asyncio.CancelledError as error:
-            raise TimeoutError(f"not finished after {seconds} s") from error
         finally:
             if trial.unsupported.done():
                 raise Unsupported(trial.unsupported.result())

@@ -10,7 +10,7 @@ from .member import Member, request
 from .postgres import Database, Postgres
 from .process import Process, new_folder, reserve_address, start_server
 from .relay import Relay
-from .starts import Starting
+from .starts import Starting, time_limit
 from .waiting import WAIT_SECONDS_MAX, eventually, until
 
 __all__ = [
@@ -35,5 +35,6 @@ __all__ = [
     "run",
     "run_tenure",
     "start_server",
+    "time_limit",
     "until",
 ]

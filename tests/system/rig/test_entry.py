@@ -67,10 +67,10 @@ def test_failed_import_is_no_empty_selection(tmp_path: Path) -> None:
 
 def test_starts_wait_for_other_processes(tmp_path: Path) -> None:
     source = """
-        import asyncio, subprocess, sys
+        import asyncio, subprocess, sys, threading
 
-        async def start(seconds):
-            async with asyncio.timeout(seconds), rig.Starting():
+        async def start(limit, seconds):
+            async with limit(seconds), rig.Starting():
                 pass
 
         def test():
@@ -79,9 +79,9 @@ def test_starts_wait_for_other_processes(tmp_path: Path) -> None:
             with subprocess.Popen([sys.executable, "-c", hold], **pipes) as other, rig.Starting():
                 other.stdout.readline()
                 with pytest.raises(TimeoutError):
-                    asyncio.run(start(0.5))
-                other.kill()
+                    asyncio.run(start(asyncio.timeout, 0.5))
                 # The cancelled start gets the free slot first, and must not keep it.
-                asyncio.run(start(rig.WAIT_SECONDS_MAX))
+                threading.Timer(2, other.kill).start()
+                asyncio.run(start(rig.time_limit, 1))
     """
     assert run_suite(tmp_path, source, XDG_CACHE_HOME=str(tmp_path)) == 0
