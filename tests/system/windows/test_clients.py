@@ -62,7 +62,7 @@ def test_python(wine: Wine, shell: dict[str, str], version: str) -> None:
 )
 def test_node(wine: Wine, shell: dict[str, str], version: str) -> None:
     package = wine.drive / "node_modules/tenure-client"
-    shutil.copytree(rig.ROOT / "clients/node/dist", package / "dist", dirs_exist_ok=True)
+    shutil.copytree(rig.ROOT / "clients/node/dist/node", package / "dist/node", dirs_exist_ok=True)
     shutil.copy(rig.ROOT / "clients/node/package.json", package)
     output = wine.run(
         CACHE / f"nodejs-{version}/node.exe", "--test-reporter=tap", "programs/client.mjs", **shell
