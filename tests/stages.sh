@@ -82,7 +82,7 @@ part database "$faults root:postgresql" 'torture_optimized postgres --full'
 part scenarios "$faults root:postgresql" 'torture_optimized --scenarios'
 part cuts "$faults" 'torture_optimized cuts --runs 3'
 
-# Each Python suite has a part for each tier. The last ones here are the longest, and so start first.
+# Each Python suite has a part for each tier. The long ones go to the front, for a run without target/times.
 suites_at_once=3
 for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/conformance; do
   name=$(basename "${folder%/tests}")
@@ -90,14 +90,15 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
   [ "$name" != release ] || continue
   part "$name.ci" "$clients $etcd curl haproxy micromamba nginx root:iproute2" "suite $folder 'not slow'"
   part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server root:tzdata wine64" "suite $folder 'slow and not exclusive'"
-  part "$name.exclusive" "$clients $packaging debian-archive-keyring postgresql redis-server root:tzdata" "suite $folder exclusive"
+  part "$name.exclusive" "$clients $packaging debian-archive-keyring haproxy nginx postgresql redis-server root:tzdata" "suite $folder exclusive"
   case $name in
     conformance | released | python | week) steps[suites]="$name.ci ${steps[suites]}" ;;
     *) steps[suites]+=" $name.ci" ;;
   esac
   case $name in
     guard) ;; # It has a part of its own.
-    etcd | peers) steps[interop]+=" $name.slow" needs[$name.slow]="$programs $peers" ;;
+    etcd | peers) steps[interop]="$name.slow ${steps[interop]}" needs[$name.slow]="$programs $peers" ;;
+    conformance | install | kubernetes | released) steps[slow]="$name.slow ${steps[slow]}" ;;
     *) steps[slow]+=" $name.slow" ;;
   esac
   steps[exclusive]+=" $name.exclusive"

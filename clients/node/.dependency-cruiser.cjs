@@ -32,7 +32,7 @@ const directions = ROWS.flatMap((row, index) => {
 
 module.exports = {
   forbidden: [
-    rule("no-circle", {}, { circular: true }),
+    rule("no-cycle", {}, { circular: true }),
     // Otherwise a fault in resolving would hide the imports from all other rules.
     rule("no-unresolved-import", {}, { couldNotResolve: true }),
     rule("folder-needs-a-row", { path: "^src/[^/]+/", pathNot: anyOf(ROWS.flat()) }, {}),
