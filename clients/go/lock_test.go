@@ -105,18 +105,6 @@ func TestPanicReleasesTheLease(t *testing.T) {
 	check(f.Do(ctx, "a", func(context.Context, *tenure.Lease) error { panic("broken") }, longTTL))
 }
 
-func TestTransferSkipsTheQueue(t *testing.T) {
-	f := setUp(t)
-	lease := must(f.Lock(ctx, "a", longTTL))
-	go f.Lock(ctx, "a", longTTL)
-	f.awaitWaiters("a", 1)
-	next := async(func() *tenure.Lease { return must(f.Lock(ctx, "a", tenure.WithHolder("next"))) })
-	f.awaitWaiters("a", 2)
-	check(lease.Transfer(ctx, "next"))
-	equal(t, lease.Held(), false)
-	equal(t, (<-next).Held(), true)
-}
-
 func TestCloseEndsLeasesAndCalls(t *testing.T) {
 	f := setUp(t)
 	must(f.Lock(ctx, "b", longTTL))

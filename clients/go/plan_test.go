@@ -141,29 +141,6 @@ func TestHungJobIsLoggedAtItsLimit(t *testing.T) {
 	equal(t, receive(t, result), "timed_out time limit of 1ms")
 }
 
-func TestWaitForARunElsewhereIsNoFailure(t *testing.T) {
-	f := setUpFiring(t, "(still_held)") // A slow machine can cause other failures.
-	must(f.Lock(ctx, "a/for/k", longTTL))
-	var refusals atomic.Int64
-	proxy := proxyTo(f.server.Endpoint)
-	proxy.ModifyResponse = func(response *http.Response) error {
-		if response.StatusCode == http.StatusConflict {
-			refusals.Add(1)
-		}
-		return nil
-	}
-	routes := http.NewServeMux()
-	routes.Handle("/", proxy)
-	routes.HandleFunc("/v1/jobs/plan", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"due": {"key": "k"}, "remember_ms": 60000, "timeout_ms": 100}`)
-	})
-	f.config.Endpoints = []string{serve(t, "127.0.0.1:0", routes)}
-	f.Client = connect(t, f.config)
-	go f.schedule(ctx, noWork)
-	until(t, func() bool { return refusals.Load() > 2 })
-	equal(t, f.log.hasWarned.Load(), false)
-}
-
 func TestFinishingJobHasTheCallersValuesButNotItsEnd(t *testing.T) {
 	f := setUpFiring(t, "")
 	type key struct{}

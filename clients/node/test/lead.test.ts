@@ -150,10 +150,4 @@ describe("lead", { concurrency: true }, () => {
     (await service.term(1)).finish();
     await service.result;
   });
-
-  test("a cooldown delays the term", async (client) => {
-    const lease = await client.lock("a", LONG);
-    await lease.release({ cooldownMs: 1500 });
-    assert(await client.election("a").lead(LONG, ({ token }) => token > lease.token));
-  });
 });

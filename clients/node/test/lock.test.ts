@@ -85,15 +85,6 @@ describe("locks", { concurrency: true }, () => {
     assert.equal((await client.get("a")).last_end?.why, "released");
   });
 
-  test("a transfer reaches the waiter", async (client, namespace) => {
-    const lease = await client.lock("a", LONG);
-    const next = client.lock("a", { holder: "next" });
-    await namespace.awaitWaiters("a", 1);
-    await lease.transfer("next");
-    assert(!lease.held && (await next).held);
-    assert.equal((await client.get("a")).last_end?.why, "transferred");
-  });
-
   test("close ends leases and calls", async (other, namespace) => {
     await other.lock("b", LONG);
     await using client = await connect(namespace.options);

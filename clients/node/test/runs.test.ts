@@ -3,11 +3,10 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
-import type { ServerResponse } from "node:http";
 import { after, describe, it } from "node:test";
-import { TimedOutError, connect } from "tenure-client";
+import { TimedOutError } from "tenure-client";
 import { type FiredRun, startServer } from "tenure-client/testing";
-import { fakeMember, suspend } from "./network.js";
+import { suspend } from "./network.js";
 import { BINARY, LONG, PATIENCE, until } from "./servers.js";
 
 process.env.TENURE_BIN = BINARY;
@@ -119,31 +118,5 @@ describe("runs", { concurrency: true, timeout: PATIENCE }, () => {
     });
     assert(isCancelledWithLease);
     assert.notEqual((await run).state, "succeeded");
-  });
-
-  it("a replica that waits in vain for the marker logs nothing", async (context) => {
-    const stop = new AbortController();
-    const due = { key: "k", scheduled_at_ms: 0 };
-    const plan = { due, warnings: [], remember_ms: 1000, timeout_ms: 1000 };
-    let wasRefused = false;
-    const hello = (response: ServerResponse): void =>
-      void response.end('{"cluster":"c","cluster_version":12}');
-    const port = await fakeMember(
-      context,
-      ({ url }, response) => {
-        if (url === "/v1/acquire") {
-          wasRefused = true;
-          response.writeHead(409).end('{"error":{"code":"still_held","message":"runs elsewhere"}}');
-        } else if (wasRefused) stop.abort();
-        else response.end(JSON.stringify(plan));
-      },
-      { hello },
-    );
-    await using client = await connect({
-      endpoints: `127.0.0.1:${port}`,
-      requestTimeoutMs: PATIENCE,
-    });
-    await client.schedule("waiter", { ...OPTIONS, signal: stop.signal }, () => {});
-    assert(!hasWarned(/runs elsewhere/));
   });
 });

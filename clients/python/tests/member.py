@@ -25,12 +25,11 @@ class ReceivedCall:
         self,
         token: int = 7,
         ttl_ms: int | None = None,
-        confirmed: bool = True,
         extend_after_ms: int = 0,
         slot: int | None = None,
     ) -> None:
         ttl_ms = ttl_ms or self.body["ttl_ms"]
-        hold_ms = ttl_ms * 98 // 100 if confirmed else 0
+        hold_ms = ttl_ms * 98 // 100
         where = {
             "namespace": self.body["namespace"],
             "name": self.body["name"],
@@ -42,7 +41,7 @@ class ReceivedCall:
             "ttl_ms": ttl_ms,
             "hold_ms": hold_ms,
             "extend_after_ms": extend_after_ms,
-            "confirmed": confirmed,
+            "confirmed": True,
         }
         await self.reply({"granted": where | times})
 

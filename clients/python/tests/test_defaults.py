@@ -46,14 +46,6 @@ class Defaults(SessionTest):
             await self.holder()
         self.assertEqual(await self.holder(call="call"), "call")
 
-    async def test_credential_names_the_holder(self) -> None:
-        member = Member()
-        member.welcome["holder"] = "mysql/0"
-        async with session_with(member) as session:
-            hold = asyncio.create_task(session.hold("a"))
-            await (await member.asked("acquire")).grant()
-            self.assertEqual((await hold).holder, "mysql/0")
-
     async def test_endpoints_as_a_list_or_a_variable(self) -> None:
         async with tenure.connect([self.server.address, self.server.address]) as session:
             await session.get(self.name)

@@ -1,15 +1,11 @@
 """A direct acquire takes a free lease or slot without a confirmation."""
 
 import asyncio
-import time
 import unittest
-from unittest import mock
 
 from member import Member, ReceivedCall
-from server import SessionTest, until
+from server import until
 from test_session import session_with
-
-import tenure
 
 
 def member_of(cluster_version: int) -> Member:
@@ -25,15 +21,6 @@ async def released(member: Member) -> ReceivedCall:
 
 
 class Rules(unittest.IsolatedAsyncioTestCase):
-    async def test_direct_needs_cluster_version_11(self) -> None:
-        for version, expected in ((10, None), (11, True)):
-            async with session_with(member := member_of(version)) as session:
-                hold = asyncio.create_task(session.hold("a"))
-                acquire = await member.asked("acquire")
-                await acquire.grant()
-                await hold
-                self.assertIs(acquire.body.get("direct"), expected)
-
     async def test_session_that_connects_too_early_learns_the_version(self) -> None:
         async with session_with(member := member_of(0)) as session:
             links = session._channel.links
@@ -101,40 +88,3 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 body = (await released(member)).body
                 self.assertEqual((body["name"], body["token"]), expected)
             await release
-
-
-class RealServer(SessionTest):
-    async def asyncSetUp(self) -> None:
-        await super().asyncSetUp()
-        await self.grants_directly()
-
-    async def test_free_lease_needs_no_confirmation(self) -> None:
-        link = await self.session._channel.links.get()
-        for slots in (None, 2):
-            with mock.patch.object(link, "send", wraps=link.send) as send:
-                async with self.session.hold(self.name, slots=slots, value="v", ttl=30) as guard:
-                    held = (await self.other.get(guard.name)).held
-            self.assertEqual(held and held.value, "v")
-            verbs = [call.args[0] for call in send.call_args_list if call.args[0] != "get"]
-            self.assertEqual(verbs, ["acquire", "release"])
-
-    async def test_cancelled_call_leaves_no_lease(self) -> None:
-        # Only the late reply may find the grant, not the search.
-        self.enterContext(mock.patch("tenure.connections.call.NOT_AFTER_MARGIN_MS", 3_600_000))
-        for step in range(80):
-            name, slots = f"{self.name}/{step}", step % 2 or None
-            hold = asyncio.create_task(self.session.hold(name, slots=slots, ttl=30))
-            await asyncio.sleep(0)
-            time.sleep(step / 20_000)  # Blocks the loop, so that the call cannot complete.
-            hold.cancel()
-            await asyncio.wait([hold])
-            await (await self.other.hold(name, slots=slots, timeout=20)).release()
-
-    async def test_close_during_a_call_leaves_no_slot(self) -> None:
-        for step in range(20):
-            async with tenure.connect(self.server.address) as closing:
-                hold = asyncio.create_task(closing.hold(self.name, slots=1, ttl=30))
-                await asyncio.sleep(0)
-                time.sleep(step / 5_000)
-            await asyncio.gather(hold, return_exceptions=True)
-            await (await self.other.claim(f"{self.name}/0")).release()

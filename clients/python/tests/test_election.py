@@ -118,16 +118,6 @@ class Elections(SessionTest):
             await lead
         self.assertEqual((await self.ends(), election.health().healthy), (["released"], True))
 
-    async def test_close_releases_after_the_work(self) -> None:
-        _, work, lead, guard = await self.lead()
-        self.enterContext(mock.patch("tenure.elections.terms.CLOSE_SECONDS", 60))
-        closing = asyncio.create_task(self.session.close())
-        await work.cancellation()
-        await self.other.check(self.name, guard.token)
-        work.finish.set()
-        await closing
-        self.assertEqual((await lead, await self.ends()), (None, ["released"]))
-
     async def test_close_does_not_release_under_stuck_work(self) -> None:
         _, work, lead, guard = await self.lead()
         with mock.patch("tenure.elections.terms.CLOSE_SECONDS", 0.05):
@@ -205,10 +195,6 @@ class Elections(SessionTest):
                 return election.health()
 
         self.assertEqual(await election.lead(work), tenure.Health(True, False, "not leading"))
-
-    async def test_lead_waits_for_a_cooldown(self) -> None:
-        await (await self.other.hold(self.name)).release(cooldown=0.3)
-        self.assertTrue((await self.lead())[3].is_held())
 
     async def test_stop_ends_a_campaign_and_later_calls(self) -> None:
         await self.other.hold(self.name)

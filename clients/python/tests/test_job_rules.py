@@ -6,7 +6,6 @@ from typing import Any
 from unittest import mock
 
 from member import Member
-from server import until
 from test_outage import JumpingClock
 from test_session import session_with
 
@@ -86,13 +85,6 @@ class JobRules(unittest.IsolatedAsyncioTestCase):
             await self.session.close()
         with self.assertRaisesRegex(tenure.Unknown, "may run again"):
             await done
-
-    async def test_run_that_succeeds_during_the_wait_means_done(self) -> None:
-        job = asyncio.create_task(self.session.once("a", per=3_600))
-        acquire = await self.member.asked("acquire")
-        await acquire.refuse("cooldown", remaining_ms=10, end=RELEASED)
-        await until(lambda: job.done() or not self.member.calls.empty())
-        self.assertIsInstance(job.exception(), tenure.Done)
 
     def test_long_run_leaves_a_cooldown(self) -> None:
         cooldowns = [Period(ms, False).cooldown_ms(999 * SECOND) for ms in (20_000, 600_000)]

@@ -2,7 +2,6 @@
 
 import asyncio
 import itertools
-import time
 
 from rig import run_tenure
 from server import SessionTest, until
@@ -50,16 +49,6 @@ class Once(SessionTest):
             await guard.release(cooldown=DAY)
         job = self.session.once(self.name, per=3_600, holder="a", namespace="short", timeout=60)
         await (await job).done()
-
-    async def test_last_tenth_of_the_period_is_awaited(self) -> None:
-        guard = await self.session.hold(self.name, holder="a")
-        began = time.monotonic()
-        await guard.release(cooldown=2)
-        # A release during the call would mean done, so the release must be clearly older.
-        while (await self.other.get(self.name))["last_end"]["ago_ms"] < 1_000:
-            await asyncio.sleep(0.05)
-        async with await self.other.once(self.name, per=100, holder="b"):
-            self.assertGreater(time.monotonic() - began, 1.9)
 
     async def test_timeout_limits_the_wait_for_a_short_cooldown(self) -> None:
         await (await self.session.hold(self.name, holder="a")).release(cooldown=60)

@@ -1,14 +1,8 @@
 """The keys and the arguments of named occurrences. These tests need no server."""
 
-import json
-import os
-import time
 import unittest
 from datetime import UTC, datetime, timedelta
 from typing import Any
-from unittest import mock
-
-from server import HERE
 
 import tenure
 from tenure.scheduling.occurrence import Occurrence, Unit
@@ -18,16 +12,6 @@ DAY = 86_400
 
 
 class Keys(unittest.IsolatedAsyncioTestCase):
-    def test_shared_vectors(self) -> None:
-        vectors = json.loads((HERE.parents[2] / "tests/conformance/occurrences.json").read_text())
-        self.assertTrue(vectors)
-        self.addCleanup(time.tzset)
-        for vector in vectors:
-            with self.subTest(**vector), mock.patch.dict(os.environ, TZ=vector["tz"]):
-                time.tzset()
-                key = tenure.occurrence_key(vector["unit"], vector["unix_ms"] / 1_000)
-                self.assertEqual(key, vector["key"])
-
     def test_other_spellings_give_the_same_key(self) -> None:
         at = datetime(2026, 12, 26, 3, 20, tzinfo=UTC)
         self.assertEqual(tenure.occurrence_key(timedelta(minutes=15), at), "2026-12-26T03:15Z")

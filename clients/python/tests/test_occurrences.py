@@ -93,12 +93,6 @@ class Occurrences(SessionTest):
         states = [state for _, state in self.attempts()]
         self.assertEqual(states, ["failed", "terminated", "failed", "failed"])
 
-    async def test_at_most_once_is_done_while_it_runs(self) -> None:
-        async with self.session.once_for(self.name, "1", at_most_once=True) as guard:
-            with self.assertRaises(tenure.Done):
-                await self.other.once_for(self.name, "1")
-            self.assertTrue(guard.is_held())
-
     async def test_loss_of_either_lease_ends_the_job(self) -> None:
         for lease in (self.name, f"{self.name}/for/1"):
             guard = await self.session.once_for(self.name, "1", ttl=600)

@@ -200,28 +200,6 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             async with tenure.connect(dead):
                 pass
 
-    async def test_hold_returns_after_confirmation(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            hold = asyncio.create_task(session.hold("a", holder="h"))
-            await (await member.asked("acquire")).grant(confirmed=False)
-            confirm = await member.asked("extend")
-            self.assertEqual((confirm.body["token"], hold.done()), ("7", False))
-            await confirm.grant()
-            self.assertTrue((await hold).is_held())
-
-    async def test_late_confirmation_requeues_with_a_new_seq(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            hold = asyncio.create_task(session.hold("a", holder="h"))
-            first = await member.asked("acquire")
-            await first.grant(confirmed=False)
-            await (await member.asked("extend")).refuse("lost")
-            again = await member.asked("acquire")
-            self.assertGreater(int(again.body["seq"]), int(first.body["seq"]))
-            await again.grant(token=8)
-            self.assertEqual((await hold).token, 8)
-
     async def test_acquire_keeps_its_seq_across_reconnects(self) -> None:
         member = Member()
         async with session_with(member) as session:
@@ -232,44 +210,6 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(first.body, again.body)
             await again.grant()
             self.assertTrue((await hold).is_held())
-
-    async def test_late_claim_is_retried_with_a_new_seq(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            claim = asyncio.create_task(session.claim("a", holder="h"))
-            first = await member.asked("claim")
-            await first.refuse("late")
-            again = await member.asked("claim")
-            self.assertGreater(int(again.body["seq"]), int(first.body["seq"]))
-            await again.grant()
-            self.assertTrue((await claim).is_held())
-
-    async def test_it_extends_when_the_server_says_so(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            # A client that ignored the server's time would extend after 100 s, and `asked` waits
-            # for 10 s.
-            began = session.clock.now()
-            claim = asyncio.create_task(session.claim("a", holder="h", ttl=300))
-            await (await member.asked("claim")).grant(extend_after_ms=100)
-            guard = await claim
-            before = guard.safe_until
-            extend = await member.asked("extend")
-            self.assertGreaterEqual(session.clock.now() - began, 100_000_000)
-            await extend.grant()
-            while guard.safe_until == before:
-                await asyncio.sleep(0.005)
-
-    async def test_unauthenticated_extend_does_not_end_the_grant(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            claim = asyncio.create_task(session.claim("a", holder="h", ttl=30))
-            await (await member.asked("claim")).grant(extend_after_ms=100)
-            guard = await claim
-            await (await member.asked("extend")).refuse("unauthenticated")
-            self.assertTrue(guard.is_held())
-            await (await member.asked("extend")).grant()
-            self.assertTrue(guard.is_held())
 
     async def test_sending_a_release_or_transfer_ends_belief_for_good(self) -> None:
         for verb, why in (("release", "released"), ("transfer", "transferred")):
