@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{CREDENTIAL_HISTORY_SINCE, Credential, DEADLINE_DEFAULT};
+use lease::{CREDENTIAL_HISTORY_SINCE, Credential, CredentialId, DEADLINE_DEFAULT};
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
@@ -25,8 +25,12 @@ const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 /// token.
 pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<FirstToken>) {
     if let Some(first) = first {
-        protocols.service.set_first_token_waits(true);
-        runtime.spawn(install_first_token(Arc::clone(&protocols.service), first));
+        let (cluster, _) = protocols.service.identity();
+        let created_ms = Some(crate::os::clock::wall_millis());
+        let credential = Credential { created_ms, ..first.credential(cluster) };
+        let wanted = CredentialChange::First(first.id, Box::new(credential));
+        protocols.service.set_pending_first_token(Some(wanted.clone()));
+        runtime.spawn(install_first_token(Arc::clone(&protocols.service), first.id, wanted));
     }
     runtime.spawn(refresh(protocols.clone()));
 }
@@ -47,11 +51,7 @@ async fn refresh(protocols: RouterState) {
     }
 }
 
-async fn install_first_token(service: Arc<Service>, first: FirstToken) {
-    let (cluster, _) = service.identity();
-    let created_ms = Some(crate::os::clock::wall_millis());
-    let credential = Credential { created_ms, ..first.credential(cluster) };
-    let wanted = CredentialChange::First(first.id, Box::new(credential));
+async fn install_first_token(service: Arc<Service>, id: CredentialId, wanted: CredentialChange) {
     apply(&service, &wanted).await;
     // An older cluster can record the token only after its upgrade.
     while service.cluster_version() < CREDENTIAL_HISTORY_SINCE {
@@ -60,7 +60,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
         }
         crate::os::upkeep::due().await;
     }
-    if !service.has_recorded_first_token(first.id) {
+    if !service.has_recorded_first_token(id) {
         apply(&service, &wanted).await;
     }
 }
@@ -72,14 +72,14 @@ async fn apply(service: &Service, wanted: &CredentialChange) {
         match propose(service, wanted.clone()).await {
             Some(CallResult::Tokens(_)) => {
                 service.refresh_credentials();
-                service.set_first_token_waits(false);
+                service.set_pending_first_token(None);
                 return;
             }
             Some(done) => {
                 pause = (2 * pause).min(TRY_EVERY_MAX);
                 if pause == TRY_EVERY_MAX {
                     // Stop making clients wait for the token.
-                    service.set_first_token_waits(false);
+                    service.set_pending_first_token(None);
                     if let CallResult::Reply(api::calls::Reply::Error(why)) = done {
                         tracing::warn!(%why, "the first operator's token (auth.first_token) is not installed yet");
                     }

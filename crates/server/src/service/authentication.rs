@@ -1,11 +1,11 @@
 //! Authenticates tokens, and refreshes the credentials from the local state.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use api::wire::{Code, Problem};
 
-use super::Service;
+use super::calendars::lock;
+use super::{CredentialChange, Service};
 use crate::bindings::Mismatch;
 use crate::identity::{AccessControl, AuthFailure, Caller, Principal, Source};
 
@@ -32,12 +32,12 @@ impl Service {
     /// Whether the first operator token is still being installed. During that time, a token that
     /// this member does not know may turn out to be valid.
     pub(crate) fn waits_for_first_token(&self) -> bool {
-        self.first_token.load(Ordering::Acquire)
+        lock(&self.first_token).is_some()
     }
 
-    /// Sets whether the first operator token is still being installed.
-    pub(crate) fn set_first_token_waits(&self, waits: bool) {
-        self.first_token.store(waits, Ordering::Release);
+    /// Sets or clears the pending installation of the first operator token.
+    pub(crate) fn set_pending_first_token(&self, installation: Option<CredentialChange>) {
+        *lock(&self.first_token) = installation;
     }
 
     /// Whether this member's applied state records `id` as a first operator's token.

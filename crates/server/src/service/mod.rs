@@ -43,7 +43,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{
-    Arc,
+    Arc, Mutex,
     atomic::{AtomicBool, AtomicU64, Ordering},
 };
 use std::time::{Duration, Instant};
@@ -92,8 +92,8 @@ pub(crate) struct Service {
     backend: Arc<dyn Backend>,
     welcome: Welcome,
     stopping: AtomicBool,
-    /// The first operator token is still being installed.
-    first_token: AtomicBool,
+    /// The installation of the first operator token, while it is pending.
+    first_token: Mutex<Option<CredentialChange>>,
     /// The number of held leases at the last upkeep.
     held: AtomicU64,
     legacy: LegacySpelling,
@@ -134,7 +134,7 @@ impl Service {
             backend,
             welcome,
             stopping: AtomicBool::new(false),
-            first_token: AtomicBool::new(false),
+            first_token: Mutex::new(None),
             held: AtomicU64::new(0),
             scans: search::ScanThread::default(),
             calendars: calendars::Calendars::default(),

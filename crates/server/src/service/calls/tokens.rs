@@ -12,6 +12,7 @@ use lease::{
 
 use super::settings::{SettingsUpdate, show};
 use crate::os::clock::wall_millis;
+use crate::service::calendars::lock;
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
 
@@ -63,6 +64,8 @@ impl Service {
         responder: impl Responder,
     ) {
         let since = wanted.since();
+        // Any other token keeps the first one out for good, so a creation must not overtake it.
+        let first = lock(&self.first_token).clone().filter(|_| matches!(wanted, CredentialChange::Put(..)));
         SettingsUpdate {
             backend: Arc::clone(&self.backend),
             changes: Box::new(move |settings| {
@@ -71,7 +74,9 @@ impl Service {
                 if since >= LOCKS_SINCE && settings.cluster_version < since {
                     return Err(version_too_low(since, settings.cluster_version));
                 }
-                wanted.changes(settings)
+                let Some(own) = wanted.changes(settings)? else { return Ok(None) };
+                let earlier = first.as_ref().map_or(Ok(None), |first| first.changes(settings))?;
+                Ok(Some([earlier.unwrap_or_default(), own].concat()))
             }),
             credential,
             since,
@@ -275,17 +280,40 @@ fn hash(text: &str) -> Result<SecretHash, Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::{Config, Flags};
+    use crate::store::Store;
 
-    #[test]
-    fn new_token_makes_room_among_expired_ones() {
+    fn creation_of(id: u64) -> CredentialChange {
         let create = CreateToken {
-            id: "f".repeat(16),
+            id: CredentialId(id).to_string(),
             hash: "f".repeat(64),
             principal: "new".to_owned(),
             role: "reader".to_owned(),
             ..CreateToken::default()
         };
-        let put = wanted(TokenChange::Create(create), 7).unwrap();
+        wanted(TokenChange::Create(create), 7).unwrap()
+    }
+
+    #[test]
+    fn early_creation_also_installs_the_first_token() {
+        let folder = support::folder_in_memory();
+        let flags = Flags { dev: true, data: Some(folder.path().join("data")), ..Flags::default() };
+        let (store, _) = Store::open(&Config::load(&flags).unwrap(), None).unwrap();
+        let service = Service::new(Arc::new(store.replica.handle()), 7, 1);
+        support::until("the member serves", || service.status().serving);
+        let CredentialChange::Put(id, first) = creation_of(1) else { unreachable!() };
+        service.set_pending_first_token(Some(CredentialChange::First(id, first)));
+
+        let (sender, done) = tokio::sync::oneshot::channel();
+        service.change_tokens(None, creation_of(2), lease::DEADLINE_DEFAULT, sender);
+
+        let CallResult::Tokens(tokens) = done.blocking_recv().unwrap() else { panic!("refused") };
+        assert_eq!(Vec::from_iter(tokens.keys().map(|id| id.0)), [1, 2]);
+    }
+
+    #[test]
+    fn new_token_makes_room_among_expired_ones() {
+        let put = creation_of(u64::MAX);
         let CredentialChange::Put(id, new) = &put else { panic!("{put:?}") };
         let expired = |at| (CredentialId(at), Credential { expires: Some(at), ..Credential::clone(new) });
         let credentials = Arc::new((0..lease::CREDENTIALS_MAX as u64).map(expired).collect());
