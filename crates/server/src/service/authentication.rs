@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use api::wire::{Code, Problem};
 
-use super::calendars::lock;
-use super::{CredentialChange, Service};
+use super::Service;
 use crate::bindings::Mismatch;
 use crate::identity::{AccessControl, AuthFailure, Caller, Principal, Source};
 
@@ -27,17 +26,6 @@ impl Service {
             }
             known => known,
         }
-    }
-
-    /// Whether the first operator token is still being installed. During that time, a token that
-    /// this member does not know may turn out to be valid.
-    pub(crate) fn waits_for_first_token(&self) -> bool {
-        lock(&self.first_token).is_some()
-    }
-
-    /// Sets or clears the pending installation of the first operator token.
-    pub(crate) fn set_pending_first_token(&self, installation: Option<CredentialChange>) {
-        *lock(&self.first_token) = installation;
     }
 
     /// Whether this member's applied state records `id` as a first operator's token.

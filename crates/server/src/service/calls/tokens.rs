@@ -55,6 +55,17 @@ impl Service {
         }
     }
 
+    /// Whether the first operator token is still being installed. During that time, a token that
+    /// this member does not know may turn out to be valid.
+    pub(crate) fn waits_for_first_token(&self) -> bool {
+        lock(&self.first_token).is_some()
+    }
+
+    /// Sets or clears the pending installation of the first operator token.
+    pub(crate) fn set_pending_first_token(&self, installation: Option<CredentialChange>) {
+        *lock(&self.first_token) = installation;
+    }
+
     /// Applies a change and responds with the new credentials.
     pub(crate) fn change_tokens(
         &self,
