@@ -33,8 +33,8 @@ files_of() { # group
     # A page counts as read if the code of a test, or Rust's documentation, has its name.
     pages)
       git ls-files 'docs/*.md' 'docs/*.png' 'docs/*.svg' ARCHITECTURE.md CONTRIBUTING.md SECURITY.md |
-        grep -vFf <(git grep -hoE '[A-Za-z0-9_-]+\.md' -- tests '*/test/*' '*/tests/*' '*/tests.rs' clients/rust/src/lib.rs \
-          ':!*.md' ':!cli/tests/tidy' ':!tests/resume.sh' ':!tests/system/rig') || true
+        grep -vFf <(git grep -IhF .md -- tests '*/test/*' '*/tests/*' '*/tests.rs' clients/rust/src/lib.rs \
+          ':!*.md' ':!cli/tests/tidy' ':!tests/resume.sh' ':!tests/system/rig' | grep -oE '[A-Za-z0-9_-]+\.md') || true
       ;;
     *) git ls-files "clients/$1" ;;
   esac
