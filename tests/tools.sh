@@ -82,7 +82,8 @@ install_tool() { # name, version
   if has_package micromamba && [ "$1" != cargo-semver-checks ]; then
     install_from_conda "$PWD/target/tools/$1" "$1=$2"
   else
-    echo "building $1; with micromamba (https://mamba.readthedocs.io), most tools are downloaded"
+    echo "building $1"
+    has_package micromamba || echo "With micromamba (https://mamba.readthedocs.io), most tools are downloaded instead."
     # cargo-semver-checks would optimize its dependencies even with --debug, which is slow.
     cargo install --locked --quiet --debug --config 'profile.dev.package."*".opt-level=0' \
       --root "target/tools/$1" "$1@=$2"
