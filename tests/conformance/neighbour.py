@@ -17,10 +17,11 @@ BATCH = 1_000
 
 
 class Session:
-    """A session that stays open, and answers pings."""
+    """A session that answers pings. The member may close it only if it is short."""
 
     def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         self._socket = socket
+        self.is_short = "tenure-short-session" in socket._response.headers
         self._ids = itertools.count()
         self._awaited: dict[int, asyncio.Future[Any]] = {}
         #: The last error of a call whose reply was not awaited.
@@ -33,7 +34,8 @@ class Session:
                 future.set_result(frame["reply"])
             elif "error" in frame.get("reply", {}):
                 self.error = frame["reply"]["error"]
-        raise EOFError("the member has closed a session of the faulty application")
+        if not self.is_short:
+            raise EOFError("the member has closed a session of the faulty application")
 
     async def send(self, call: Json) -> None:
         await self._socket.send_json({"id": next(self._ids), "call": call})
@@ -59,8 +61,8 @@ class Neighbour:
 
         async def fill() -> None:
             try:
-                while True:
-                    await self._open()
+                while not (await self._open()).is_short:
+                    pass
             except aiohttp.WSServerHandshakeError as error:
                 if error.status != 503:
                     raise
