@@ -23,9 +23,10 @@ stage torture --ci torture 'real processes under faults of the network, disks an
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
 stage slow --full 'properties rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
 stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
-stage binaries --full 'builds semver fuzz' 'optimized and earlier binaries, Rust interfaces, fuzzing'
-stage sweeps --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
-stage exclusive --full 'upgrade guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
+stage binaries --full builds 'the optimized binary'
+stage sweeps --full 'planted seeds fuzz' 'simulations with planted bugs and with new seeds; fuzzing'
+stage releases --full 'earlier semver' 'the binaries and Rust interfaces of releases'
+stage exclusive --full 'guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
 py='build python3-venv openssl procps'
 java='default-jdk-headless maven'
@@ -63,7 +64,8 @@ part consumers 'build npm' 'clients/node/run consumers'
 part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
 part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
-part builds build 'build_optimized; tests/released/upgrade --only-build'
+part builds build build_optimized
+part earlier build 'tests/released/upgrade --only-build'
 # It misses re-exported types, so it checks each crate.
 part semver cargo-semver-checks \
   'cargo semver-checks --baseline-rev 386727de --release-type minor --package=tenure-{lease,api,input,clock,client}'
@@ -103,6 +105,8 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
   esac
   steps[exclusive]+=" $name.exclusive"
 done
+# It comes last, when the background has built its binaries.
+steps[exclusive]+=' upgrade'
 
 # The groups of files in resume.sh that cannot change a part's result. The default is `pages`.
 ignore() { # groups, parts
@@ -110,7 +114,7 @@ ignore() { # groups, parts
   for name in "${@:2}"; do ignores[$name]=$1; done
 }
 ignore '' quick book
-ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds semver fuzz planted seeds upgrade database scenarios cuts
+ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds earlier semver fuzz planted seeds upgrade database scenarios cuts
 ignore 'pages go node java deploy' newest-python python.{ci,slow,exclusive} sync-torture
 ignore 'pages python node java deploy' go kubelock
 ignore 'pages python go java deploy' node consumers
