@@ -155,7 +155,7 @@ impl World {
         let recipient = |request: &lease::batches::Request| match &request.command {
             Command::GrantNext(grant) => Some(grant.to.instance),
             Command::Claim(claim) if self.invariants.is_of_pool(claim) => Some(claim.instance),
-            _ => None,
+            command => successor(command),
         };
         batches.flat_map(|batch| &batch.requests).filter_map(recipient).collect()
     }
@@ -176,6 +176,7 @@ impl World {
                 self.invariants.queue_head.record_arrival(m, self.now, batch.term, claim, &[]);
                 in_flight.extend(self.invariants.is_of_pool(claim).then_some(claim.instance));
             }
+            in_flight.extend(successor(&request.command));
             let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
             let mut line = leader.line(&succeed.key);
@@ -457,5 +458,13 @@ pub(crate) fn shown(reply: &Reply) -> String {
         }
         Reply::Error(problem) => format!("{}", problem.code),
         other => format!("{other:?}"),
+    }
+}
+
+/// The instance to which a transfer or a revoke hands its grant.
+fn successor(command: &Command) -> Option<Instance> {
+    match command {
+        Command::Transfer { to, .. } | Command::Revoke { heir: Some(to), .. } => Some(to.instance),
+        _ => None,
     }
 }
