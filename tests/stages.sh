@@ -105,7 +105,7 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
   esac
   steps[exclusive]+=" $name.exclusive"
 done
-# It comes last, when the background has built its binaries.
+# It comes last, so that the part `earlier` has time to build its binaries.
 steps[exclusive]+=' upgrade'
 
 # The groups of files in resume.sh that cannot change a part's result. The default is `pages`.
