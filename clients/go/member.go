@@ -20,6 +20,9 @@ import (
 
 const pathHello = "/v1/hello"
 
+// agent tells members this client's version. A release checks that it is the project's.
+const agent = "tenure-go/0.1.4"
+
 var (
 	errMisdirected = errors.New("the endpoint now belongs to another cluster")
 	// errFull is the cause of an "overloaded" that calls for another member.
@@ -156,7 +159,7 @@ func (m *member) newRequest(ctx context.Context, r *httpRequest, token string) (
 			return nil, err
 		}
 	}
-	method, header := http.MethodGet, http.Header{"User-Agent": {"tenure-go"}}
+	method, header := http.MethodGet, http.Header{"User-Agent": {agent}}
 	var content bytes.Buffer
 	if r.body != nil {
 		method = http.MethodPost

@@ -15,6 +15,9 @@ import { type Connection, type Headers, type Response, formatRequest } from "./h
 import { errorFor, problemOf } from "./problems.js";
 import { decode, encode, hasEmptyResponse } from "./wire.js";
 
+/** A bundled program has no package.json to read. A release checks this version. */
+const AGENT = "tenure-node/0.1.4";
+
 /** Records which address of a host a request uses, and which credentials. */
 export interface Remote {
   /** Undefined if the request has no connection. */
@@ -190,7 +193,7 @@ export class Member {
     const { host, port, prefix } = this.endpoint;
     const headers: Headers = {
       host: (host.includes(":") ? `[${host}]` : host) + (port === 80 ? "" : `:${port}`),
-      "user-agent": "tenure-node",
+      "user-agent": AGENT,
     };
     if (body) headers["content-type"] = "application/json";
     if (heartbeats) headers["tenure-heartbeat"] = heartbeats.intervalMs;

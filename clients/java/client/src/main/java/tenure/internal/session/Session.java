@@ -27,6 +27,9 @@ public final class Session {
   /** The first cluster version that decides when a job is tried. No later one matters here. */
   public static final int PLANS_SINCE = 12;
 
+  /** A shaded jar has no manifest of ours to read. A release checks this version. */
+  private static final String AGENT = "tenure-java/0.1.4";
+
   private static final long UPKEEP_MS = 1_000;
   private static final int UPKEEPS_PER_READ = 2;
   private static final int UPKEEPS_PER_HELLO = 30;
@@ -75,7 +78,7 @@ public final class Session {
 
   /** The body of a {@code hello}. Thread-safe. */
   public static JsonObject hello() {
-    return new JsonObject().put("version", 1).put("agent", "tenure-java");
+    return new JsonObject().put("version", 1).put("agent", AGENT);
   }
 
   /** A new body that names a lease or job. Thread-safe. */
