@@ -147,6 +147,10 @@ pub(crate) struct Run {
     /// try.
     #[arg(help_heading = JOB, long, requires = "job")]
     pub(super) count_failures: bool,
+    /// Add the last line of a failed command's stderr to its report, for `tenure jobs`. That line can
+    /// hold secrets. The command's stderr is then a pipe, which tenure copies to its own.
+    #[arg(help_heading = JOB, long, requires = "occurrence")]
+    pub(super) report_messages: bool,
     /// Terminate the command after this time as after a failed health check, and exit with 124.
     /// Another machine may then run the job.
     #[arg(help_heading = PROCESSES, long, value_name = "TIME", value_parser = parse::max_age())]

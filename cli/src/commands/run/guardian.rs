@@ -43,7 +43,7 @@ use super::reaper::{ProgramExit, ReaperHandle};
 use super::signals::{FORWARDED, TERMINATING};
 use super::tree::{ProcessId, Tree, has_descendant_in_session, reap_children};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
-use super::{SIGNALLED, child};
+use super::{SIGNALLED, WITH_STDERR, child};
 use crate::output::say;
 
 /// The delay between rounds of SIGKILL.
@@ -71,6 +71,8 @@ struct Guardian {
     misses_suspend: bool,
     environment: Vec<(String, Option<String>)>,
     stdin: Option<OwnedFd>,
+    /// The command's stderr, if that is not ours.
+    stderr: Option<OwnedFd>,
     belief: Option<Belief>,
     /// `None` unless the command is running. `probe` is `None` unless a health check is running.
     command: Option<ReaperHandle>,
@@ -101,7 +103,9 @@ enum Phase {
 pub(crate) fn run(args: &[OsString]) -> u8 {
     let tenure = args.first().and_then(|pid| pid.to_str()?.parse().ok());
     let Some(tenure) = tenure else { return super::misused() };
-    match Guardian::start(Pid::from_raw(tenure)).and_then(Guardian::guard) {
+    match Guardian::start(Pid::from_raw(tenure), args.get(1).is_some_and(|it| it == WITH_STDERR))
+        .and_then(Guardian::guard)
+    {
         Ok(()) => 0,
         Err(error) => {
             // The reaper kills the process tree when we exit.
@@ -112,7 +116,7 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
 }
 
 impl Guardian {
-    fn start(tenure: Pid) -> io::Result<Guardian> {
+    fn start(tenure: Pid, gets_stderr: bool) -> io::Result<Guardian> {
         SigSet::all().thread_block()?;
         if tenure != OUTSIDE {
             // Request SIGCONT when `tenure` dies, which wakes the guardian even if it is stopped.
@@ -123,6 +127,7 @@ impl Guardian {
         super::set_guard_name()?;
         let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
         let stdin = receive_file(&socket)?;
+        let stderr = gets_stderr.then(|| receive_file(&socket)).transpose()?;
         socket.set_nonblocking(true)?;
         let heard: SigSet = FORWARDED.into_iter().chain([Signal::SIGCHLD, Signal::SIGCONT]).collect();
         let timer = |clock| TimerFd::new(clock, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK);
@@ -140,6 +145,7 @@ impl Guardian {
             timer: boottime.or_else(|_| timer(ClockId::CLOCK_MONOTONIC))?,
             environment: Vec::new(),
             stdin: Some(stdin),
+            stderr,
             belief: None,
             command: None,
             probe: None,
@@ -255,7 +261,8 @@ impl Guardian {
         // Keep no copy of stdin: a writer must notice when the command closes it.
         let started = match self.stdin.take() {
             Some(stdin) => {
-                ReaperHandle::start(&argv, &[self.environment.clone(), command_only].concat(), stdin)
+                let environment = [self.environment.clone(), command_only].concat();
+                ReaperHandle::start(&argv, &environment, stdin, self.stderr.take())
             }
             None => Err(io::Error::other("stdin was already handed over")),
         };
@@ -277,8 +284,8 @@ impl Guardian {
             return;
         }
         let argv = ["sh".into(), "-c".into(), script.into()];
-        let started =
-            File::open("/dev/null").and_then(|null| ReaperHandle::start(&argv, &self.environment, null));
+        let started = File::open("/dev/null")
+            .and_then(|null| ReaperHandle::start(&argv, &self.environment, null, None));
         self.has_probed = true;
         match started {
             Ok(probe) => self.probe = Some(probe),

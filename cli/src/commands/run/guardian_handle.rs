@@ -14,6 +14,7 @@ use tenure_client::Instant;
 use tokio::io::AsyncReadExt;
 
 use super::killed::KillList;
+use super::last_line::LastLine;
 use super::tree::{ProcessId, Tree};
 use super::wire::{Event, LineBuffer, Order, line, send_file};
 
@@ -26,32 +27,43 @@ pub(crate) struct GuardianHandle {
     orders: UnixStream,
     events: tokio::net::UnixStream,
     lines: LineBuffer,
+    /// `None` unless the command's stderr is copied.
+    pub(super) last_line: Option<LastLine>,
 }
 
 /// A guardian that is not yet registered with a runtime.
 pub(crate) struct GuardianProcess {
     tree: Tree,
     socket: UnixStream,
+    last_line: Option<LastLine>,
 }
 
 impl GuardianHandle {
     /// Starts a guardian, optionally as init of a new PID namespace. This process becomes a
     /// subreaper, so that it adopts the guardian's children if the guardian dies.
-    pub(crate) fn start(is_isolated: bool) -> io::Result<GuardianProcess> {
+    pub(crate) fn start(is_isolated: bool, copies_stderr: bool) -> io::Result<GuardianProcess> {
         prctl::set_child_subreaper(true)?;
         let tree = Tree::of_this_process()?;
         let (ours, theirs) = UnixStream::pair()?;
         send_file(&ours, io::stdin())?;
         let mut guardian = if is_isolated { isolated_guardian()? } else { guardian() };
+        let mut last_line = None;
+        if copies_stderr {
+            let (copy, stderr) = LastLine::start()?;
+            send_file(&ours, stderr)?;
+            guardian.arg(super::WITH_STDERR);
+            last_line = Some(copy);
+        }
         guardian.stdin(Stdio::from(OwnedFd::from(theirs))).spawn()?;
         ours.set_nonblocking(true)?;
-        Ok(GuardianProcess { tree, socket: ours })
+        Ok(GuardianProcess { tree, socket: ours, last_line })
     }
 
     /// Registers the guardian's socket with the current runtime.
-    pub(crate) fn register(GuardianProcess { tree, socket }: GuardianProcess) -> io::Result<GuardianHandle> {
+    pub(crate) fn register(process: GuardianProcess) -> io::Result<GuardianHandle> {
+        let GuardianProcess { tree, socket, last_line } = process;
         let events = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
-        Ok(GuardianHandle { tree, orders: socket, events, lines: LineBuffer::default() })
+        Ok(GuardianHandle { tree, orders: socket, events, lines: LineBuffer::default(), last_line })
     }
 
     /// Waits for the guardian to start. Returns `None` if it failed; the cause is then on stderr.

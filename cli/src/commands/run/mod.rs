@@ -22,7 +22,7 @@
 //!
 //! ```text
 //!   args, job, manual, shell_line ─▶ program, failed_start ─▶ outage, cron ─▶ nesting, reuse
-//!       ─▶ acquisition, held ─▶ environment ─▶ supervisor ─▶ release ─▶ report
+//!       ─▶ acquisition, held ─▶ environment ─▶ supervisor ─▶ last_line, release ─▶ report
 //! ```
 //!
 //! A command can exit before its work is done, as `bash -c 'dump > >(xz >out)'` does. A job therefore
@@ -59,6 +59,7 @@ mod held;
 mod job;
 mod kill_times;
 mod killed;
+mod last_line;
 mod line_signals;
 mod manual;
 mod nesting;
@@ -97,6 +98,8 @@ pub(crate) use runner::run;
 const REAPER: &str = "__reaper";
 const GUARDIAN: &str = "__guardian";
 const CHILD: &str = "__child";
+/// Follows the guardian's other arguments if it gets a stderr for the command.
+const WITH_STDERR: &str = "with-stderr";
 
 /// The name of the reaper and the guardian in `ps`. It must not match `pkill -f tenure`.
 const GUARD_NAME: &str = "lease-guard";

@@ -64,12 +64,13 @@ pub(crate) struct ReaperHandle {
 }
 
 impl ReaperHandle {
-    /// Starts a reaper, which starts the program with this stdin. A variable with the value `None`
-    /// is removed from the program's environment.
+    /// Starts a reaper, which starts the program with this stdin and stderr. A variable with the
+    /// value `None` is removed from the program's environment.
     pub(crate) fn start(
         program: &[OsString],
         environment: &[(String, Option<String>)],
         stdin: impl AsFd,
+        stderr: Option<OwnedFd>,
     ) -> io::Result<ReaperHandle> {
         let (socket, theirs) = UnixStream::pair()?;
         send_file(&socket, stdin)?;
@@ -82,6 +83,7 @@ impl ReaperHandle {
                 None => reaper.env_remove(name),
             };
         }
+        reaper.stderr(stderr.map_or_else(Stdio::inherit, Stdio::from));
         reaper.stdin(Stdio::from(OwnedFd::from(theirs)));
         Ok(ReaperHandle { reaper: pid_of(&reaper.spawn()?), socket })
     }

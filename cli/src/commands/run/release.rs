@@ -55,10 +55,12 @@ pub(crate) async fn release_all(
 }
 
 /// Ends a job. If it counts as done, this waits through an outage, unless a signal arrives.
+/// `message` is the last line of the command's stderr.
 pub(crate) async fn end_job(
     args: &Run,
     job: Job,
     why: Option<&StopReason>,
+    message: Option<String>,
     signals: &mut Signals,
     report: &mut Report,
 ) {
@@ -72,6 +74,8 @@ pub(crate) async fn end_job(
         _ if args.cron.is_some() && matches!(why, Some(StopReason::Unhealthy(_))) => JobEnd::FAILED,
         _ => JobEnd::TERMINATED,
     };
+    // The cluster reads the reason of a terminated run, so that gets no message.
+    let message = message.filter(|_| end == JobEnd::FAILED || end == JobEnd::TIMED_OUT);
     // A job that an outage or a revoke has stopped did not fail, so another machine must run it.
     let is_lost = matches!(why, Some(StopReason::NotExtended | StopReason::Lost(..)));
     let has_failed = report.outcome != Outcome::NotStarted && !is_lost;
@@ -82,6 +86,10 @@ pub(crate) async fn end_job(
     let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
     let starts_cooldown = counts && !args.at_most_once;
     let reason = why.map_or_else(|| reason_of_exit(report), StopReason::summary).map(str::to_owned);
+    let reason = match (reason, message) {
+        (Some(reason), Some(message)) => Some(format!("{reason}: {message}")),
+        (reason, message) => reason.or(message),
+    };
     let shuts_down = report.interrupted || (args.finish_within.is_some() && signals.has_ended);
     let receipt = tokio::select! {
         biased;

@@ -52,7 +52,7 @@ pub(super) async fn execute(
     signals: &mut Signals,
     report: &mut Report,
 ) -> Result<Exit, Failure> {
-    let start = || GuardianHandle::start(args.pid_namespace).map_err(cannot);
+    let start = || GuardianHandle::start(args.pid_namespace, args.report_messages).map_err(cannot);
     let ready = async |process| {
         let mut guardian = GuardianHandle::register(process).map_err(cannot)?;
         guardian.ready().await.ok_or_else(|| guardian_failed(args)).map(|id| (guardian, id))

@@ -383,11 +383,21 @@ impl<'a> Supervisor<'a> {
         };
         let grants: Vec<_> = self.held.named().iter().map(|guard| guard.grant().clone()).collect();
         let names: Vec<&str> = grants.iter().map(|grant| grant.name()).collect();
+        let mut last_line = self.guardian.last_line;
+        let message = match &mut last_line {
+            Some(last_line) if !self.report.is_success() => last_line.message().await,
+            _ => None,
+        };
         match self.held {
             Held::Leases(guards) => {
                 release_all(self.args, &self.session, &guards, why.as_ref(), self.report).await
             }
-            Held::Job(job) => end_job(self.args, *job, why.as_ref(), self.signals, self.report).await,
+            Held::Job(job) => {
+                end_job(self.args, *job, why.as_ref(), message, self.signals, self.report).await
+            }
+        }
+        if let Some(last_line) = last_line {
+            last_line.finish().await;
         }
         match (why, self.report.command_exit_code) {
             (Some(why), _) => Err(why.failure(&names, &causes)),
