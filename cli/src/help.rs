@@ -9,7 +9,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 9] = [
     ("Locks, leaders and jobs", &["run", "jobs", "schedule"]),
     ("Hold a lease step by step", &["claim", "acquire", "extend", "release", "transfer", "wait"]),
-    ("Read leases", &["get", "list", "count", "queue", "watch", "history", "check"]),
+    ("Read leases", &["get", "list", "count", "queue", "watch", "history", "check", "activity"]),
     ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token", "whoami"]),
     ("Set up a cluster", &["serve", "dev-cluster", "test-server", "init", "join", "config", "sql"]),
     ("Operate a cluster", &["status", "doctor", "members", "ca", "backup", "restore", "recover"]),

@@ -66,7 +66,7 @@ use clap::{Parser, Subcommand};
 use input::variables;
 
 use crate::commands::{
-    acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
+    acquire, activity, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
     lease_commands, members, namespace, queue, read_commands, recover, report, restore, serve, sql, status,
     test_server, token, wait, watch_commands, whoami,
 };
@@ -108,6 +108,7 @@ enum Command {
     List(read_commands::List),
     Count(read_commands::Count),
     Queue(queue::Queue),
+    Activity(activity::Activity),
     Jobs(jobs::Jobs),
     Schedule(commands::schedule::Schedule),
     Status(status::Status),
@@ -199,6 +200,7 @@ impl Command {
             Command::List(args) => read_commands::list(args),
             Command::Count(args) => read_commands::count(args),
             Command::Queue(args) => queue::queue(args),
+            Command::Activity(args) => activity::activity(args),
             Command::Jobs(args) => jobs::jobs(args),
             Command::Schedule(args) => commands::schedule::schedule(args),
             Command::Status(args) => status::status(args),

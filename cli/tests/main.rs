@@ -37,6 +37,7 @@ mod tokens;
 
 #[path = "."]
 mod slow {
+    mod activity;
     mod aged;
     mod ca_change;
     mod claimer;

@@ -13,6 +13,7 @@
 //! `destination` has the flags that restore and recover share.
 
 pub(crate) mod acquire;
+pub(crate) mod activity;
 pub(crate) mod admin_commands;
 pub(crate) mod backup;
 pub(crate) mod ca;

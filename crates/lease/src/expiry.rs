@@ -104,6 +104,7 @@ impl Table {
         let before = lease.last_end().map(|end| end.token);
         let cooldown = self.spaces.get(lease.space).settings.cooldown;
         let space = lease.space;
+        let held = lease.grant.as_ref().and_then(|grant| grant.since.get()).map(|since| since.until(now));
         let Some(end) = self.edit(slot, |lease| lease.finish(now, why, heir, cooldown, next)) else { return };
         if let Some(before) =
             before.filter(|token| self.tokens.get(*token) == Some((slot, TokenState::LastEnd)))
@@ -111,7 +112,7 @@ impl Table {
             self.tokens.remove(before);
         }
         self.tokens.set(end.token, slot, TokenState::InHistory);
-        self.spaces.get_mut(space).push_end(slot, end.clone());
+        self.spaces.get_mut(space).push_end(slot, end.clone(), held);
         if !(planted!(KeysOutliveGrant) && end.why == EndReason::Expired) {
             self.keys.end_grant(&key.namespace, end.token, &mut step.applied.changed_keys);
         }

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::record::Slot;
-use crate::{End, Token};
+use crate::{End, Token, Ttl};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Item {
@@ -17,6 +17,8 @@ pub(crate) struct Item {
     pub(crate) end: Arc<End>,
     /// A copy of `end.token`, so that a search by token scans contiguous memory.
     pub(crate) token: Token,
+    /// How long the grant lasted. It is not in a snapshot, so no rule may depend on it.
+    pub(crate) held: Option<Ttl>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -29,9 +31,9 @@ impl History {
         self.items.len()
     }
 
-    pub(crate) fn push(&mut self, slot: Slot, end: Arc<End>) {
+    pub(crate) fn push(&mut self, slot: Slot, end: Arc<End>, held: Option<Ttl>) {
         let token = end.token;
-        Arc::make_mut(&mut self.items).push_back(Item { slot, end, token });
+        Arc::make_mut(&mut self.items).push_back(Item { slot, end, token, held });
     }
 
     /// Removes the oldest end.

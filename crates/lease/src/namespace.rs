@@ -11,7 +11,7 @@ use crate::error::broken;
 use crate::history::{History, Item};
 use crate::names::Names;
 use crate::record::{Lease, NamespaceId, Slot};
-use crate::{End, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings};
+use crate::{End, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings, Ttl};
 
 #[derive(Debug)]
 pub(crate) struct NamespaceState {
@@ -34,9 +34,9 @@ impl NamespaceState {
     }
 
     /// Adds an end to the history.
-    pub(crate) fn push_end(&mut self, slot: Slot, end: Arc<End>) {
+    pub(crate) fn push_end(&mut self, slot: Slot, end: Arc<End>, held: Option<Ttl>) {
         self.ended_claims.insert(slot, &end);
-        self.history.push(slot, end);
+        self.history.push(slot, end, held);
     }
 
     /// Removes the oldest end from the history.

@@ -266,6 +266,13 @@ impl Table {
         ends
     }
 
+    /// How long each grant in a result of [`Table::history`] lasted. That is unknown for an end from
+    /// a snapshot, so members can differ in it.
+    pub fn hold_times(&self, namespace: &Namespace, ends: &[(Key, End)]) -> Vec<Option<Ttl>> {
+        let mut items = self.spaces.find(namespace).into_iter().flat_map(|space| space.history.iter().rev());
+        ends.iter().map(|(_, end)| items.find(|item| item.token == end.token)?.held).collect()
+    }
+
     /// The namespace's leases that match, in order, after `after`. Ends early once it has used up
     /// `visits`.
     fn matching<'a>(

@@ -187,6 +187,11 @@ impl Handle {
         self.shared.state().own_events_hook = Some(Box::new(hook));
     }
 
+    /// Like [`Handle::on_own_events`], for every batch that this member applies.
+    pub fn on_events(&self, hook: impl FnMut(&[Event], &Table) + Send + 'static) {
+        self.shared.state().events_hook = Some(Box::new(hook));
+    }
+
     /// Changes or lists the membership. `reply` receives the resulting members within `deadline`.
     pub fn change_members(
         &self,

@@ -96,6 +96,7 @@ impl Shared {
             receipts: Receipts::default(),
             revokes: revokes::Revokes::default(),
             own_events_hook: None,
+            events_hook: None,
             applied: None,
             roster: Roster::default(),
             removed: BTreeSet::new(),

@@ -22,6 +22,7 @@
 //! | `tls` | loads and checks certificates |
 //! | `setup` | creates, joins or restores a cluster |
 //! | `metrics`, `log`, `lease_log` | metrics, the server's log, and the log of grants |
+//! | `activity` | the calls, waits and holds of each application |
 //! | `loss_log` | the lines about expiries and revokes in the server's log |
 //! | `diagnostics` | measurements for `tenure doctor` |
 //! | `spelling` | Unicode normalization of names |
@@ -44,6 +45,7 @@
 )]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
+mod activity;
 mod bindings;
 mod config;
 mod connection_limit;
@@ -70,6 +72,10 @@ mod spelling;
 mod store;
 mod tls;
 
+pub use activity::{
+    ActivityReport, ApplicationActivity, Calls, ClientVersion, Durations, Episode, Figures, Hour, Refusal,
+    UnstableElection,
+};
 pub use config::{
     ClusterName, Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel,
     MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES, Mistake, Origin, Setting, Throttle, check_file,

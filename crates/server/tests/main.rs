@@ -5,6 +5,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
 
+mod activity;
 mod app_role;
 mod connections;
 mod contention;

@@ -281,7 +281,7 @@ impl Decoder {
             }
             table.tokens.set(end.token, slot, TokenState::InHistory);
             let space = table.spaces.get_mut(*space);
-            space.push_end(slot, end);
+            space.push_end(slot, end, None);
             if space.history.len() > space.settings.history_max as usize {
                 return reader.damaged();
             }

@@ -28,6 +28,8 @@ pub(crate) struct State {
     pub(crate) revokes: Revokes,
     /// See [`crate::Handle::on_own_events`].
     pub(crate) own_events_hook: Option<EventHook>,
+    /// See [`crate::Handle::on_events`].
+    pub(crate) events_hook: Option<EventHook>,
     pub(crate) applied: Option<LogId>,
     pub(crate) roster: Roster,
     /// The ids of removed members. They are never reused, because their votes and acknowledgements
@@ -67,6 +69,9 @@ impl State {
         now: Mono,
     ) -> Notifications {
         self.revokes.on_applied(&applied.events);
+        if let Some(hook) = &mut self.events_hook {
+            hook(&applied.events, &self.table);
+        }
         if self.led == Some(term)
             && let Some(hook) = &mut self.own_events_hook
         {

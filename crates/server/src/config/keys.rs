@@ -71,9 +71,9 @@ keys! {
     "auth.keys_cache" = Varies(r#""/var/lib/tenure""#): "The folder in which the member saves the keys that it fetches for auth.bindings. Default: the data \
          folder; with store.url, systemd's STATE_DIRECTORY or else the folder of this file.";
     "audit.file" = Varies(r#""audit.jsonl""#): "The audit log, which records who did what, one JSON object per line. Reopened on SIGHUP, for \
-         rotation. Default: no audit log.";
+         rotation. Administrative changes are also copied to NAME.admin. Default: no audit log.";
     "audit.bytes_max" = Fixed(r#""256MiB""#): "The size at which the audit log is rotated to NAME.older, replacing the previous file of that \
-         name. The log therefore uses at most twice this much disk. 1MiB to 64GiB. Default 256MiB.";
+         name. The log therefore uses at most twice this much disk. NAME.admin has the same limit. 1MiB to 64GiB. Default 256MiB.";
     "audit.lease_log" = Varies(r#""lease.log""#): "The lease log, in the format of Juju's lease.log: the leader writes a line for each grant and \
          for its end. Rotated at 30MiB; ten old files are kept, as NAME.older and NAME.older.2 to \
          NAME.older.10. Reopened on SIGHUP. Default: no lease log.";

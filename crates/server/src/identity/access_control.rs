@@ -16,7 +16,9 @@ use super::quota::Quotas;
 use super::token_usage::TokenUsage;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
 use super::{AuthFailure, Caller, CredentialCache, Denial, Operation, Principal, Scope, Source, authorize};
+use crate::activity::{Activity, Application};
 use crate::bindings::Bindings;
+use crate::os::clock::wall_millis;
 
 /// The access control of one member.
 #[derive(Debug)]
@@ -28,7 +30,10 @@ pub(crate) struct AccessControl {
     pub(crate) bindings: Bindings,
     pub(crate) token_usage: TokenUsage,
     pub(crate) shares: Arc<Shares>,
+    pub(crate) activity: Arc<Activity>,
     audit: Option<Audit>,
+    /// Gets a copy of each administrative change, so that locks cannot rotate those out.
+    pub(crate) admin_audit: Option<Audit>,
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
     unknown_tokens: UnknownTokenLimiter,
@@ -59,7 +64,9 @@ impl AccessControl {
             bindings: Bindings::default(),
             token_usage: TokenUsage::default(),
             shares: Shares::new(lease::CONNECTIONS_MAX, lease::CONNECTIONS_MAX),
+            activity: Arc::default(),
             audit: None,
+            admin_audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
             unknown_tokens: UnknownTokenLimiter::default(),
@@ -90,14 +97,14 @@ impl AccessControl {
 
     /// Reopens the audit log.
     pub(crate) fn reopen_audit(&self) {
-        if let Some(audit) = &self.audit {
+        for audit in self.audit.iter().chain(&self.admin_audit) {
             audit.reopen();
         }
     }
 
     /// The entries that could not be written to the audit log since the start.
     pub(crate) fn audit_lines_lost(&self) -> u64 {
-        self.audit.as_ref().map_or(0, |audit| audit.lost())
+        self.audit.iter().chain(&self.admin_audit).map(Audit::lost).sum()
     }
 
     /// Creates the caller for an authenticated principal, with its in-flight quota and its account.
@@ -106,9 +113,25 @@ impl AccessControl {
         let account = self.shares.account(principal.namespace.clone(), principal.credential_name());
         let mut caller = Caller::new(principal, peer).with_inflight_quota(inflight_quota);
         caller.account = Some(account);
+        caller.application = Some(self.application_of(&caller.principal));
         let token_use =
             caller.credential().map(|id| self.token_usage.begin(id, |id| self.cache.contains(id)));
         caller.with_token_use(token_use)
+    }
+
+    fn application_of(&self, principal: &Principal) -> Arc<Application> {
+        self.activity.rows.of(principal.namespace.clone(), principal.credential_name(), wall_millis())
+    }
+
+    /// Counts the use of a token that has ended. Its secret has matched, so its owner is known.
+    fn record_ended_token(&self, why: &AuthFailure) {
+        let (AuthFailure::Revoked(id) | AuthFailure::Expired(id)) = why else { return };
+        let Some(principal) = self.cache.owner_of(*id) else { return };
+        let (application, now_ms) = (self.application_of(&principal), wall_millis());
+        application.record_refusal(Code::Unauthenticated, &why.to_string(), principal.roots(), now_ms);
+        if principal.may_be_service() {
+            application.record_denial(now_ms);
+        }
     }
 
     /// Checks the rate limit for looking up an unknown token.
@@ -122,6 +145,7 @@ impl AccessControl {
     /// Audits a failed authentication and its cause. Beyond a rate limit, failures are only
     /// counted.
     pub(crate) fn audit_auth_failure(&self, peer: Option<SocketAddr>, why: AuthFailure) {
+        self.record_ended_token(&why);
         let Some(audit) = &self.audit else { return };
         if self.unknown_tokens.may_write(peer, Instant::now()) {
             audit.write(Entry::of_unknown(peer, why))
@@ -209,6 +233,7 @@ impl AccessControl {
         for &scope in scopes {
             if let Err(denied) = authorize(&caller.principal, operation, scope) {
                 self.refuse(caller, operation, scope, "denied");
+                caller.record_forbidden(operation, scope, &denied.to_string());
                 return Err(AccessDenied::Denied(denied));
             }
         }
@@ -301,6 +326,7 @@ impl AccessControl {
         entry: impl FnOnce() -> Entry,
     ) {
         let Some(audit) = &self.audit else { return };
+        let is_effective = matches!(outcome, AuditOutcome::Effective(_));
         let outcome = match outcome {
             AuditOutcome::Effective(outcome) => outcome,
             AuditOutcome::Refused(outcome) if self.sampler.may_write(principal, outcome, Instant::now()) => {
@@ -308,7 +334,11 @@ impl AccessControl {
             }
             AuditOutcome::Refused(_) => return,
         };
-        audit.write(entry().with(outcome, token));
+        let entry = entry().with(outcome, token);
+        if let Some(copies) = self.admin_audit.as_ref().filter(|_| is_effective && entry.is_administrative) {
+            copies.write(entry.clone());
+        }
+        audit.write(entry);
     }
 }
 

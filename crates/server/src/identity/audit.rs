@@ -114,6 +114,9 @@ pub(crate) struct Entry {
     /// In a summary entry: the number of failures or refusals that have no entry of their own.
     #[serde(skip_serializing_if = "Option::is_none")]
     left_out: Option<u64>,
+    /// Whether the second log gets a copy.
+    #[serde(skip)]
+    pub(super) is_administrative: bool,
 }
 
 impl Entry {
@@ -133,6 +136,7 @@ impl Entry {
             namespace: namespace.map(truncated),
             name: name.map(truncated),
             holder: holder.map(truncated),
+            is_administrative: verb.is_administrative(),
             ..Entry::default()
         }
     }
@@ -191,6 +195,20 @@ impl Audit {
         let write = move || write(&waiting, file, &shared);
         let writer = std::thread::Builder::new().name("audit".to_owned()).spawn(write)?;
         Ok(Audit { path: path.to_owned(), lines: Some(lines), state, writer: Some(writer) })
+    }
+
+    /// Opens `PATH.admin`, the log of administrative changes. Returns `None` if `path` is no ordinary
+    /// file, such as `/dev/stdout`. A failure is only logged, because the first log has the same entries.
+    pub(crate) fn open_administrative(path: &Path, bytes_max: u64) -> Option<Audit> {
+        if path.starts_with("/dev") || path.starts_with("/proc") || !path.is_file() {
+            return None;
+        }
+        let path = path.with_added_extension("admin");
+        let warn = |error: &io::Error| {
+            let path = path.display();
+            tracing::warn!(%path, %error, "cannot open the second audit log: let the member create files in its folder");
+        };
+        Audit::open(&path, bytes_max).inspect_err(warn).ok()
     }
 
     /// Queues an entry without blocking.

@@ -1,15 +1,19 @@
 //! The authenticated client of one session or request.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use api::calls::Reply;
+use api::wire::Code;
 use lease::{CredentialId, Holder, Role};
 use replica::shares::{Account, Exhausted, Resource, Slot};
 
 use super::inflight_quota::InflightQuota;
 use super::token_usage::TokenUse;
-use super::{Principal, Source};
+use super::{Operation, Principal, Scope, Source};
+use crate::activity::{Application, CallKind, ClientUse};
+use crate::os::clock::wall_millis;
 
 /// A principal and its connection. A session keeps the same caller until it closes.
 #[derive(Debug)]
@@ -23,6 +27,10 @@ pub(crate) struct Caller {
     pub(super) inflight_quota: Option<Arc<InflightQuota>>,
     /// Its credential name's use of the member's limits; `None` if that is not counted.
     pub(crate) account: Option<Arc<Account>>,
+    /// Its credential name's figures; `None` if nothing is recorded.
+    pub(crate) application: Option<Arc<Application>>,
+    /// Counts its kind of client as connected until the caller is dropped.
+    client: Mutex<Option<Arc<ClientUse>>>,
     /// Counts the caller's token as in use until the caller is dropped.
     _token_use: Option<TokenUse>,
     /// The generation of the credential cache in which the credential was last verified.
@@ -40,6 +48,8 @@ impl Caller {
             peer,
             inflight_quota: None,
             account: None,
+            application: None,
+            client: Mutex::default(),
             _token_use: None,
             seen: AtomicU64::new(NEVER),
         }
@@ -66,6 +76,52 @@ impl Caller {
         self.account.as_ref().map(|account| account.take(resource)).transpose()
     }
 
+    /// Records the agent from a request's header or a session's hello.
+    pub(crate) fn record_agent(&self, agent: &str) {
+        if let Some(application) = self.application.as_ref().filter(|_| !agent.is_empty()) {
+            let client = application.connect(agent, wall_millis());
+            *self.client.lock().unwrap_or_else(PoisonError::into_inner) = Some(client);
+        }
+    }
+
+    /// Counts an authorized call.
+    pub(crate) fn record_call(&self, operation: Operation, scope: Scope<'_>) {
+        if let Some(application) = &self.application {
+            application.record_call(kind_of(operation), is_work(operation, scope), wall_millis());
+        }
+    }
+
+    /// Counts a call that the caller's role does not allow.
+    pub(super) fn record_forbidden(&self, operation: Operation, scope: Scope<'_>, message: &str) {
+        let Some(application) = &self.application else { return };
+        let now_ms = wall_millis();
+        application.record_call(kind_of(operation), false, now_ms);
+        application.record_refusal(Code::Forbidden, message, self.principal.roots(), now_ms);
+        if is_work(operation, scope) && self.principal.may_be_service() {
+            application.record_denial(now_ms);
+        }
+    }
+
+    /// Counts an error response. The access control counts denials itself, because it knows more.
+    pub(crate) fn record_refusal(&self, code: Code, message: &str) {
+        if let Some(application) = &self.application
+            && !matches!(code, Code::Forbidden | Code::Unauthenticated)
+        {
+            application.record_refusal(code, message, self.principal.roots(), wall_millis());
+        }
+    }
+
+    /// Counts the errors in a reply. Each step of a bulk call counts separately.
+    pub(crate) fn record_errors(&self, reply: &Reply) {
+        if let Reply::Bulk(steps) = reply {
+            for step in steps {
+                self.record_errors(step);
+            }
+        } else if let Some(problem) = reply.problem() {
+            self.record_refusal(problem.code, &problem.message);
+        }
+    }
+
     /// The only holder that this caller may act for; `None` if it is not restricted to one.
     pub(crate) fn only(&self) -> Option<Holder> {
         let is_unit = self.principal.role == Role::Unit;
@@ -85,4 +141,20 @@ impl Caller {
     pub(super) fn see_in(&self, generation: u64) {
         self.seen.store(generation, Ordering::Relaxed);
     }
+}
+
+fn kind_of(operation: Operation) -> CallKind {
+    use Operation::{Claim, Extend, Release, ReleaseAny, Transfer, TransferAny};
+    match operation {
+        Claim => CallKind::Claim,
+        Extend => CallKind::Extend,
+        Release | ReleaseAny | Transfer | TransferAny => CallKind::Release,
+        _ if operation.changes() => CallKind::Other,
+        _ => CallKind::Read,
+    }
+}
+
+/// Whether a service needs this call for its work, unlike a list or a status.
+fn is_work(operation: Operation, scope: Scope<'_>) -> bool {
+    matches!(scope, Scope::Lease { .. }) || operation.is_of_keys()
 }

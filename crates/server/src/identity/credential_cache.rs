@@ -172,6 +172,11 @@ impl CredentialCache {
         self.state().credentials.contains_key(&id)
     }
 
+    /// The principal of a stored credential, valid or not.
+    pub(super) fn owner_of(&self, id: CredentialId) -> Option<Principal> {
+        self.state().credentials.get(&id).map(|credential| principal(id, credential))
+    }
+
     /// Whether any credential, valid or not, belongs to this namespace.
     pub(crate) fn has_any_of(&self, namespace: &str) -> bool {
         let is_of = |it: &Credential| it.namespace.as_ref().is_some_and(|of| of.as_str() == namespace);

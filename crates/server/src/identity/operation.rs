@@ -123,6 +123,13 @@ impl Operation {
         !self.is_read() && !self.is_read_of_the_cluster() && self != Operation::ReadKeys
     }
 
+    /// Whether this is a change that people make, unlike the frequent ones of holders and schedulers.
+    pub(super) fn is_administrative(self) -> bool {
+        use Operation::{PauseJob, ResumeJob, RunJob, WriteKeys};
+        matches!(self, RunJob | PauseJob | ResumeJob)
+            || (self.changes() && !self.is_holders() && self != WriteKeys)
+    }
+
     /// Whether this is an operation of a holder.
     pub(super) fn is_holders(self) -> bool {
         use Operation::{Claim, Extend, Release, ReleaseAny, Transfer, TransferAny};

@@ -97,6 +97,15 @@ impl Principal {
         self.source != Source::Unasked && matches!(self.role, Role::Operator | Role::Auditor)
     }
 
+    /// False for the roles of people and their tools. Their errors raise no alert.
+    pub(super) fn may_be_service(&self) -> bool {
+        match self.role {
+            Role::Operator => self.namespace.is_some(),
+            Role::Auditor | Role::Backup => false,
+            Role::App | Role::Unit | Role::AppAdmin | Role::Reader => true,
+        }
+    }
+
     /// Whether some leases are hidden from this principal, and must not appear in its errors.
     pub(crate) fn is_restricted(&self) -> bool {
         self.namespace.is_some()

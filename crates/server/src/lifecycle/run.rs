@@ -27,6 +27,7 @@ use crate::identity::{AccessControl, Audit};
 use crate::lease_log::{BOUNDS, LeaseLog};
 use crate::loss_log::LossLog;
 use crate::metrics::{BackupState, DiskProbe, Resources};
+use crate::os::clock::wall_millis;
 use crate::protocols::juju::{JujuState, Listeners};
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
@@ -102,8 +103,12 @@ impl Server {
         let mut access_control =
             AccessControl::new(identity.cluster, !config.authenticates(), audit.transpose()?)
                 .with_queue_capacity(config.commands);
+        access_control.admin_audit =
+            config.audit.as_deref().and_then(|path| Audit::open_administrative(path, config.audit_bytes_max));
         access_control.bindings = Bindings::new(&config.bindings, &config.keys_cache);
         access_control.bindings.follow_keys(&runtime);
+        let activity = Arc::clone(&access_control.activity);
+        replica.handle().on_events(move |events, _| activity.on_events(events, wall_millis));
         let (limit, capacity) = connection_limits(config);
         access_control.shares = replica::shares::Shares::new(limit, capacity);
         let gate = ConcurrencyLimit::new(capacity);
@@ -301,6 +306,7 @@ impl Server {
             tracing::warn!(connections = self.gate.inside(), "closing connections that did not end in time");
         }
         self.replica.stop();
+        self.protocols.service.access_control.activity.rows.log_longest(wall_millis());
         drop(self.lease_log);
         drop(self.loss_log);
         self.runtime.shutdown_timeout(Duration::from_millis(200));

@@ -7,6 +7,7 @@ use api::calls::JobRecordView;
 use api::wire::{LimitUsage, ScheduleView};
 use lease::Job;
 
+use super::applications::APPLICATIONS;
 use super::limits::{is_nearly_full, ratio};
 use super::metric::Kind::{Counter, Gauge, Histogram};
 use super::metric::{Metric, Series, Value, by, one, optional};
@@ -18,6 +19,7 @@ use crate::tls::Expiry;
 pub(super) const SECTIONS: &[(&str, &[Metric])] = &[
     ("Leases", LEASES),
     ("Jobs", JOBS),
+    ("Applications", APPLICATIONS),
     ("Latency", LATENCY),
     ("Clients", CLIENTS),
     ("etcd's API", ETCD),

@@ -12,6 +12,7 @@ use replica::metrics::BUCKET_BOUNDS;
 use super::catalog::SECTIONS;
 use super::metric::{Kind, Metric, Value};
 use super::sample::Sample;
+use crate::activity::BOUNDS_MS;
 
 /// The body of `/metrics`.
 pub(crate) fn encode(sample: Sample) -> String {
@@ -58,6 +59,11 @@ fn encode_value(kind: Kind, value: &Value, mut encoder: MetricEncoder<'_>) -> fm
         (Value::Float(number), Kind::Counter) => encoder.encode_counter::<NoLabelSet, _, u64>(number, None),
         (Value::Integer(number), _) => encoder.encode_gauge(number),
         (Value::Float(number), _) => encoder.encode_gauge(number),
+        (Value::Durations(durations), _) => {
+            let bounds = BOUNDS_MS.iter().map(|millis| *millis as f64 / 1e3).chain([f64::INFINITY]);
+            let buckets: Vec<_> = bounds.zip(durations.buckets).collect();
+            encoder.encode_histogram::<NoLabelSet>(durations.sum_ms / 1e3, durations.count(), &buckets, None)
+        }
         (Value::Histogram(histogram), _) => {
             let bounds = BUCKET_BOUNDS.iter().map(Duration::as_secs_f64).chain([f64::INFINITY]);
             let buckets: Vec<_> = bounds.zip(histogram.buckets).collect();

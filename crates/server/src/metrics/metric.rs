@@ -6,6 +6,7 @@ use lease::Ttl;
 use replica::metrics::Distribution;
 
 use super::sample::Sample;
+use crate::activity::Durations;
 
 /// One metric family.
 pub(super) struct Metric {
@@ -35,6 +36,7 @@ pub(super) enum Value {
     Integer(u64),
     Float(f64),
     Histogram(Box<Distribution>),
+    Durations(Durations),
 }
 
 impl Kind {

@@ -7,9 +7,10 @@
 //! ```
 //!
 //! Requests only add to counters. Everything else is read on demand, in a time that does not depend
-//! on the number of leases. Only the metrics of jobs, keyspaces and limits have names in their
-//! labels.
+//! on the number of leases. Only the metrics of applications, jobs, keyspaces and limits have names
+//! in their labels.
 
+mod applications;
 mod catalog;
 mod encode;
 mod leadership;

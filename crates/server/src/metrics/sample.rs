@@ -11,6 +11,7 @@ use replica::{MemberView, Status};
 
 use super::process::Process;
 use super::requests::EtcdCalls;
+use crate::activity::ActivityReport;
 use crate::tls::{Expiry, OwnCa};
 
 /// The program's version.
@@ -71,6 +72,8 @@ pub(crate) struct Sample {
     pub(crate) limits: Vec<LimitUsage>,
     /// Only in a scrape, because the table must copy the jobs to change them while they are shared.
     pub(crate) jobs: Jobs,
+    /// Only in a scrape.
+    pub(crate) activity: ActivityReport,
     pub(crate) keyspaces: Vec<KeyspaceUsage>,
     pub(crate) key_watches: u64,
     pub(crate) etcd_calls: EtcdCalls,

@@ -60,6 +60,34 @@ fn job_metrics_escape_names() {
     }
 }
 
+/// An application that has every metric, and an unstable election.
+fn one_application() -> crate::ActivityReport {
+    let activity = crate::activity::Activity::default();
+    let application = activity.rows.of(Some("n".into()), "a\"b\\c".into(), 0);
+    application.record_call(crate::activity::CallKind::Claim, true, 0);
+    application.record_refusal(api::wire::Code::Forbidden, "no", None, 0);
+    application.record_denial(0);
+    application.connect("tenure/0.1.4", 0);
+    let mut report = activity.report(&Default::default(), 0);
+    let (namespace, name, holder, outcome) = ("n".into(), "l".into(), "h".into(), "released".into());
+    let last_term =
+        crate::Episode { at_ms: 0, took_ms: 0, namespace, name, holder, outcome, previous_holder: None };
+    report.unstable_elections.push(crate::UnstableElection {
+        application: "a".into(),
+        since_ms: 0,
+        terms: 4,
+        last_term,
+    });
+    report
+}
+
+#[test]
+fn application_metrics_escape_names() {
+    let line = r#"tenure_application_idle_seconds{application_namespace="n",application="a\"b\\c"} 0.0"#;
+    let text = encode(sample());
+    assert!(text.lines().any(|it| it == line), "{line} is not in\n{text}");
+}
+
 /// A leader with every labelled metric, exactly at the healthy side of each threshold.
 fn sample() -> Sample {
     let leadership = LeadershipTracker::new();
@@ -121,6 +149,7 @@ fn sample() -> Sample {
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         limits: vec![LimitUsage { name: "waits".to_owned(), used: 80, limit: 100, ..LimitUsage::default() }],
         jobs: one_job(),
+        activity: one_application(),
         keyspaces: vec![KeyspaceUsage {
             namespace: lease::Namespace::parse("n").unwrap(),
             keys: 1,

@@ -26,7 +26,7 @@ use input::secret::is_jwt;
 use super::RouterState;
 use super::activity::Activity;
 use super::exceeded::{Exceeded, RETRY_AFTER};
-use super::reply::{problem, problem_as};
+use super::reply::{problem, problem_as, record_refusal};
 use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, Source};
@@ -131,8 +131,15 @@ pub(super) async fn authenticate(service: &Service, mut request: Request, next: 
     if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
         activity.record_authentication();
     }
-    request.extensions_mut().insert(Arc::new(caller));
-    let response = next.run(request).await;
+    // A session names its agent in its hello, and its header may be that of a WebSocket library.
+    let agent = request.headers().get(header::USER_AGENT).and_then(|value| value.to_str().ok());
+    let is_session = request.headers().contains_key(header::UPGRADE);
+    if let Some(agent) = agent.filter(|agent| !is_session || agent.starts_with("tenure")) {
+        caller.record_agent(agent);
+    }
+    let caller = Arc::new(caller);
+    request.extensions_mut().insert(Arc::clone(&caller));
+    let response = record_refusal(&caller, next.run(request).await);
     let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     if is_last && !is_upgraded { closing(response, version) } else { response }
 }

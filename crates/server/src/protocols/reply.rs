@@ -6,6 +6,8 @@ use axum::Extension;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
+use crate::identity::Caller;
+
 /// A JSON response. It ends with a newline, so that the shell's prompt starts on its own line.
 pub(super) struct Json<T>(pub(super) T);
 
@@ -55,6 +57,18 @@ pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
     error_response(status, &error, &error)
 }
 
+/// The code and message of an error response that [`record_refusal`] has not seen yet.
+#[derive(Clone)]
+struct UnrecordedRefusal(Code, String);
+
+/// Counts an error response in the figures of the caller's application, once.
+pub(super) fn record_refusal(caller: &Caller, mut response: Response) -> Response {
+    if let Some(UnrecordedRefusal(code, message)) = response.extensions_mut().remove() {
+        caller.record_refusal(code, &message);
+    }
+    response
+}
+
 /// The response for `error`, with `fields` as its JSON.
 fn error_response(status: StatusCode, error: &Problem, fields: &impl serde::Serialize) -> Response {
     #[derive(serde::Serialize)]
@@ -63,7 +77,8 @@ fn error_response(status: StatusCode, error: &Problem, fields: &impl serde::Seri
     }
     let retry_after = error.retry_after_ms.map(|millis| HeaderValue::from(millis.div_ceil(1_000)));
     // The code is attached for the metrics, which `gate::guard` updates.
-    let mut response = (status, Extension(error.code), Json(Body { error: fields })).into_response();
+    let refusal = Extension(UnrecordedRefusal(error.code, error.message.clone()));
+    let mut response = (status, Extension(error.code), refusal, Json(Body { error: fields })).into_response();
     if let Some(seconds) = retry_after {
         response.headers_mut().insert(header::RETRY_AFTER, seconds);
     }

@@ -64,6 +64,8 @@ pub(crate) enum CallResult {
     Ends {
         /// The newest first.
         ends: Vec<(Key, End)>,
+        /// How long each of those grants lasted, if that is known.
+        holds: Vec<Option<Ttl>>,
         /// The state that was read.
         at: Reading,
     },

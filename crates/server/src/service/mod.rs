@@ -27,6 +27,7 @@ mod idle_time;
 mod invitations;
 mod legacy_spelling;
 mod monitoring;
+mod observation;
 mod parse;
 mod peer_query;
 mod polls;
@@ -229,9 +230,10 @@ impl Service {
         self.backend.is_under_pressure()
     }
 
-    /// Periodic upkeep: tends to the legacy spellings, and records the number of held leases.
+    /// Periodic upkeep: tends to the legacy spellings and the activity, and records the number of held leases.
     pub(crate) fn run_upkeep(&self, status: &Status) {
         self.maintain_legacy_spellings();
+        self.maintain_activity();
         self.idle.observe(status.reading.now, Instant::now());
         self.held.store(status.held, Ordering::Relaxed);
     }
@@ -243,13 +245,18 @@ impl Service {
 
     /// Submits a call and waits for its reply, at most until its deadline.
     pub(crate) async fn execute(&self, caller: &Arc<Caller>, call: Call) -> Reply {
+        self.reply_of(self.result_of(caller, call).await)
+    }
+
+    /// Like [`Service::execute`], without the conversion to a reply.
+    pub(crate) async fn result_of(&self, caller: &Arc<Caller>, call: Call) -> CallResult {
         let timeout = response_timeout(&call);
         let is_command = call.has_effect();
         let (sender, receiver) = tokio::sync::oneshot::channel();
         self.submit(caller, call, sender);
         match tokio::time::timeout(timeout, receiver).await {
-            Ok(Ok(result)) => self.reply_of(result),
-            _ => Reply::Error(unanswered(is_command)),
+            Ok(Ok(result)) => result,
+            _ => CallResult::refused(unanswered(is_command)),
         }
     }
 
@@ -333,7 +340,7 @@ impl Service {
     ) {
         match prepared {
             Ok((request, draft)) => {
-                let responder = TimedResponder::new(&self.requests, Instant::now(), responder);
+                let responder = TimedResponder::new(self, caller, request.action, Instant::now(), responder);
                 self.send_proposal(self.proposal(draft, caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Backend;
+use crate::activity::Viewer;
 use crate::connection_limit::{ConcurrencyLimit, Permit};
 use crate::metrics::QueryError;
 use crate::peers::QUERY_MARK;
@@ -43,6 +44,8 @@ pub(crate) enum PeerQuery {
     Standbys(Vec<(String, String)>),
     /// The response has the addresses at which the member serves Juju's API, or is null.
     JujuListeners,
+    /// The response is the result of [`super::Service::local_activity`].
+    Activity(Viewer),
 }
 
 /// A list of queues, limited to the leases that its caller may see.
@@ -62,6 +65,8 @@ pub(super) struct PeerClient {
     pub(super) overviews: Arc<ConcurrencyLimit>,
     /// Limits the reads of the leader's queues.
     pub(super) queue_reads: Arc<ConcurrencyLimit>,
+    /// Limits the reads of the activity. Applications make them, and must not crowd out the status.
+    pub(super) activity_reads: Arc<ConcurrencyLimit>,
 }
 
 impl PeerClient {
@@ -70,6 +75,7 @@ impl PeerClient {
             backend,
             overviews: ConcurrencyLimit::new(QUERIES_MAX),
             queue_reads: ConcurrencyLimit::new(QUERIES_MAX),
+            activity_reads: ConcurrencyLimit::new(QUERIES_MAX),
         }
     }
 

@@ -20,8 +20,9 @@ use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
 use tokio::sync::oneshot;
 
-use super::{CallResult, LeaseAction};
-use crate::identity::{AuditOutcome, CallPermit};
+use super::observation::ObservedClaim;
+use super::{CallResult, LeaseAction, Service};
+use crate::identity::{AuditOutcome, CallPermit, Caller};
 use crate::metrics::RequestMetrics;
 
 /// The receiver of one call's result.
@@ -57,16 +58,26 @@ impl Responder for NoResponder {
     fn respond(self, _: CallResult) {}
 }
 
-/// Records the latency of a claim or an extend, then passes the result on.
+/// Records the latency of a claim or an extend, and notes the grants of a claim. It then passes the result on.
 pub(super) struct TimedResponder<R> {
     metrics: Arc<RequestMetrics>,
     began: Instant,
+    /// Boxed, because every extend in flight has room for it.
+    claim: Option<Box<ObservedClaim>>,
     inner: R,
 }
 
 impl<R> TimedResponder<R> {
-    pub(super) fn new(metrics: &Arc<RequestMetrics>, began: Instant, inner: R) -> Self {
-        TimedResponder { metrics: Arc::clone(metrics), began, inner }
+    pub(super) fn new(
+        service: &Service,
+        caller: &Caller,
+        action: LeaseAction,
+        began: Instant,
+        inner: R,
+    ) -> Self {
+        let claim = matches!(action, LeaseAction::Claim).then(|| ObservedClaim::new(service, caller));
+        let claim = claim.flatten().map(Box::new);
+        TimedResponder { metrics: Arc::clone(&service.requests), began, claim, inner }
     }
 }
 
@@ -88,6 +99,9 @@ impl<R: Responder> Responder for TimedResponder<R> {
             && !matches!(answer, Answer::Unavailable(_))
         {
             self.metrics.claim.record(self.began.elapsed());
+        }
+        if let Some(claim) = self.claim {
+            claim.finish(&result);
         }
         self.inner.respond(result);
     }

@@ -156,6 +156,7 @@ impl Service {
         scope: Scope<'_>,
     ) -> Result<CallPermit, Problem> {
         self.access_control.check(caller, operation, scope).map_err(denial)?;
+        caller.record_call(operation, scope);
         let slot = self.access_control.acquire_slot(caller, operation, scope).map_err(denial)?;
         let share = resource_of(operation).map_or(Ok(None), |it| caller.take(it)).map_err(exhausted)?;
         Ok(CallPermit { audit_entry: self.access_control.audit_entry(caller, operation, scope), slot, share })

@@ -50,7 +50,7 @@ pub(super) fn cases() -> Vec<Case> {
         cluster("change", (REVOKE, None), None),
     ]);
     for namespace in [None, Some("mine"), Some("theirs")] {
-        for call in ["list", "count", "search", "queues", "jobs", "job_records"] {
+        for call in ["list", "count", "search", "queues", "jobs", "job_records", "activity"] {
             let verb = if call == "count" { call } else { "list" };
             let path = format!("/v1/{}", call.replace("list", "leases").replace("job_", "jobs/"));
             let query = namespace.map_or(String::new(), |namespace| format!("?namespace={namespace}"));
@@ -58,7 +58,8 @@ pub(super) fn cases() -> Vec<Case> {
             if let Some(namespace) = namespace {
                 body["namespace"] = namespace.into();
             }
-            let (http, session) = ((format!("GET {path}{query}"), None), Some(json!({call: body})));
+            let (http, session) =
+                ((format!("GET {path}{query}"), None), (call != "activity").then(|| json!({call: body})));
             cases.push(Case { verb, namespace, name: None, holder: None, http, session });
         }
     }

@@ -166,7 +166,12 @@ impl etcd::Service for EtcdService {
             Right::WriteKeys => Operation::WriteKeys,
         };
         let scope = Scope::Namespace(Some(caller.namespace.as_str()));
-        self.service.access_control.check(&caller.caller, operation, scope).map_err(access_error)
+        self.service.access_control.check(&caller.caller, operation, scope).map_err(access_error)?;
+        // A write is counted when it is proposed.
+        if operation == Operation::ReadKeys {
+            caller.caller.record_call(operation, scope);
+        }
+        Ok(())
     }
 
     fn propose(

@@ -2,8 +2,8 @@
 
 use api::calls::Call;
 use api::wire::{
-    Acquire, AnyClaim, Check, Checked, Code, Count, Counted, Ends, ErrorBody, Extend, Free, Get, Grant,
-    Grants, History, Lease, List, Page, Pin, Problem, Release, Released, Revoke, Transfer, Unpin, Wait,
+    Acquire, AnyClaim, Check, Checked, Code, Count, Counted, ErrorBody, Extend, Free, Get, Grant, Grants,
+    Lease, List, Page, Pin, Problem, Release, Released, Revoke, Transfer, Unpin, Wait,
 };
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
@@ -18,7 +18,7 @@ use super::heartbeat::with_heartbeats;
 use super::respond::{answer, answer_query, answer_when_due, read_query};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
-use crate::protocols::reply::problem;
+use crate::protocols::reply::{problem, record_refusal};
 
 /// The response to a claim: a grant for `name`, or several for `names`.
 #[derive(serde::Serialize, utoipa::ToSchema)]
@@ -183,7 +183,7 @@ pub(super) async fn wait(
     };
     let call = async move {
         let begin = |responder| protocols.service.wait(&context.caller, &wait, responder);
-        answer_when_due(&protocols, &context.caller, begin).await
+        record_refusal(&context.caller, answer_when_due(&protocols, &context.caller, begin).await)
     };
     with_heartbeats(&headers, call).await
 }
@@ -207,7 +207,7 @@ pub(super) async fn acquire(
 ) -> Response {
     let call = async move {
         let begin = |responder| protocols.service.acquire(&context.caller, acquire, responder);
-        answer_when_due(&protocols, &context.caller, begin).await
+        record_refusal(&context.caller, answer_when_due(&protocols, &context.caller, begin).await)
     };
     with_heartbeats(&headers, call).await
 }
@@ -272,18 +272,6 @@ pub(super) async fn pin(context: RequestContext, Body(pin): Body<Pin>) -> Respon
 )]
 pub(super) async fn unpin(context: RequestContext, Body(unpin): Body<Unpin>) -> Response {
     answer(&context, Call::Unpin(unpin)).await
-}
-
-/// List how grants ended, newest first.
-#[utoipa::path(
-    get, path = "/v1/history", tag = "leases", params(History),
-    responses(
-        (status = 200, description = "The ended grants", body = Ends),
-        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-    )
-)]
-pub(super) async fn history(context: RequestContext, uri: Uri) -> Response {
-    answer_query(&context, &uri, Call::History).await
 }
 
 /// Check whether a token belongs to the current grant of a lease. Resources use this for fencing.

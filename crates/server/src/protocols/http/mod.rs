@@ -3,12 +3,14 @@
 //! Most modules have the handlers of one subject. A handler parses its request into a call, and
 //! `respond` executes that.
 
+mod activity;
 mod backup;
 mod body;
 pub(super) mod fallbacks;
 pub(crate) mod health;
 mod heartbeat;
 mod hello;
+mod history;
 mod inspect;
 mod introspection;
 mod invitations;
@@ -66,7 +68,8 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/jobs/run", post(jobs::run_job))
         .route("/v1/jobs/pause", post(jobs::pause_job))
         .route("/v1/members", get(members::list).post(members::change))
-        .route("/v1/history", get(leases::history))
+        .route("/v1/activity", get(activity::activity))
+        .route("/v1/history", get(history::history))
         .route("/v1/check", get(leases::check))
         .route("/v1/watch", get(watch::watch))
         .route("/v1/leases", get(leases::list))

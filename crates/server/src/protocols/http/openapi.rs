@@ -16,7 +16,8 @@ use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;
 
 use super::{
-    backup, health, hello, inspect, introspection, invitations, jobs, leases, members, status, tokens, watch,
+    activity, backup, health, hello, history, inspect, introspection, invitations, jobs, leases, members,
+    status, tokens, watch,
 };
 use crate::protocols::session;
 
@@ -33,7 +34,7 @@ use crate::protocols::session;
     paths(
         leases::claim, leases::extend, leases::release, leases::acquire, leases::transfer,
         leases::revoke, leases::pin, leases::unpin, leases::get, leases::list, leases::count,
-        leases::wait, leases::history, leases::check, watch::watch, backup::backup,
+        leases::wait, history::history, leases::check, watch::watch, backup::backup,
         members::list, members::change, members::upgrade, hello::hello,
         tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
@@ -41,7 +42,7 @@ use crate::protocols::session;
         inspect::whoami, status::diagnostics, openapi, inspect::queues, inspect::search, status::recent,
         jobs::schedule, jobs::report, jobs::jobs, jobs::forget_job, jobs::plan, jobs::may_start,
         jobs::job_records, jobs::register_job, jobs::report_attempt, jobs::run_job, jobs::pause_job,
-        invitations::list, invitations::change, invitations::join,
+        invitations::list, invitations::change, invitations::join, activity::activity,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

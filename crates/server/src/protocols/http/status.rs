@@ -110,6 +110,7 @@ pub(crate) async fn answer_queries(
             Ok(PeerQuery::JujuListeners) => {
                 serde_json::to_vec(&protocols.juju.as_ref().map(|it| it.listeners()))
             }
+            Ok(PeerQuery::Activity(viewer)) => serde_json::to_vec(&protocols.service.local_activity(&viewer)),
             Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.monitor.local_samples()),
             Ok(PeerQuery::TokenUsage) => {
                 serde_json::to_vec(&protocols.service.access_control.token_usage.report())

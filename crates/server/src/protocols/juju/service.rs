@@ -236,7 +236,10 @@ impl apiserver::Service for JujuService {
         let claim = NamedClaim { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
         let attempt = || self.claim_once(caller, &claim);
         let result = through_failover(&self.shared.outage, &self.close_signal, attempt).await;
-        result.inspect_err(|problem| self.service.requests.count_rejection(problem.code))
+        result.inspect_err(|problem| {
+            self.service.requests.count_rejection(problem.code);
+            caller.record_refusal(problem.code, &problem.message);
+        })
     }
 
     async fn wait(&self, caller: &Arc<Caller>, wait: Wait) -> Reply {
@@ -258,6 +261,7 @@ impl apiserver::Service for JujuService {
     async fn call(&self, caller: &Arc<Caller>, call: Call) -> Reply {
         let reply = self.execute_settled(caller, &call).await.unwrap_or_else(Reply::Error);
         self.service.requests.count_errors(&reply);
+        caller.record_errors(&reply);
         reply
     }
 

@@ -258,7 +258,10 @@ impl Session {
     /// Queues a frame, and counts its errors.
     fn send(&mut self, frame: &ServerFrame) {
         match (&frame.reply, &frame.push) {
-            (Some(reply), _) => self.service.requests.count_errors(reply),
+            (Some(reply), _) => {
+                self.service.requests.count_errors(reply);
+                self.caller.record_errors(reply);
+            }
             (_, Some(Push::Unreadable(problem))) => self.service.requests.count_rejection(problem.code),
             _ => {}
         }

@@ -52,7 +52,7 @@ pub(in crate::service) fn begin(
         };
         match prepare::step(step) {
             Ok((request, draft)) => {
-                let responder = TimedResponder::new(&service.requests, began, responder);
+                let responder = TimedResponder::new(service, caller, request.action, began, responder);
                 proposals.push(service.proposal(draft, caller, only.clone(), request, responder))
             }
             Err(problem) => responder.reject(problem),

@@ -10,7 +10,7 @@ use replica::{Answer, Proposal};
 
 use crate::identity::{Caller, Operation, PendingAuditEntry};
 use crate::service::responder::{TimedResponder, audit_outcome};
-use crate::service::{CallResult, Responder, Service, parse, prepare, rights};
+use crate::service::{CallResult, LeaseAction, Responder, Service, parse, prepare, rights};
 
 impl Service {
     pub(in crate::service) fn claim_all(&self, caller: &Caller, claim: ClaimAll, responder: impl Responder) {
@@ -22,7 +22,7 @@ impl Service {
             Ok(prepared) => prepared,
             Err(problem) => return responder.reject(problem),
         };
-        let responder = TimedResponder::new(&self.requests, Instant::now(), responder);
+        let responder = TimedResponder::new(self, caller, LeaseAction::Claim, Instant::now(), responder);
         let ClaimAll { namespace, names, .. } = claim;
         let reply =
             Box::new(move |answer| responder.respond(CallResult::ClaimedAll { namespace, names, answer }));
@@ -43,6 +43,7 @@ impl Service {
         }
         let scopes: Vec<_> = rights::scopes_of(claim).collect();
         self.access_control.check_all(caller, Operation::Claim, &scopes).map_err(rights::denial)?;
+        caller.record_call(Operation::Claim, scopes[0]);
         let entry = |scope| self.access_control.audit_entry(caller, Operation::Claim, scope);
         Ok(scopes
             .into_iter()

@@ -19,6 +19,7 @@ impl Service {
 
     /// Responds to `hello` from local state, without checking `needs`.
     pub(crate) fn hello(&self, caller: &Caller, hello: &Hello) -> Reply {
+        caller.record_agent(&hello.agent);
         if hello.version == api::VERSION {
             let predecessors = self.predecessors().iter().map(|id| format!("{id:032x}")).collect();
             return Reply::Welcome(Welcome {

@@ -88,6 +88,7 @@ impl Service {
             Command::Txn(txn) if !txn.puts() => (Operation::WriteKeys, Operation::Release, keyspace),
             _ => (Operation::WriteKeys, Operation::Claim, keyspace),
         };
+        caller.record_call(verb, scope);
         if quota == Operation::Claim {
             access.count_claims(caller, verb, &[scope])?;
         }

@@ -1,6 +1,7 @@
 //! The calls of clients, one subject to a module. Each module adds methods to
 //! [`Service`](super::Service), which check the call and send it to the replica.
 
+mod activity;
 pub(super) mod backup;
 pub(super) mod bulk;
 pub(super) mod by_name;

@@ -96,7 +96,7 @@ impl Service {
                 let mut ends = stored.history(table, &namespace, name.as_ref(), read);
                 ends.retain(|(key, _)| principal.sees(key.name.as_str()));
                 ends.truncate(limit);
-                CallResult::Ends { ends, at }
+                CallResult::Ends { holds: table.hold_times(&namespace, &ends), ends, at }
             }),
             Err(problem) => responder.reject(problem),
         }

@@ -51,8 +51,9 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
     if is_free(view.as_ref()) {
         return undecided(key, at);
     }
-    still_held(key, view, at, |lease, _| {
-        format!("it was not this call's turn for {lease} within its timeout_ms: acquire it again")
+    still_held(key, view, at, |lease, by| {
+        let holder = if by.is_empty() { by } else { format!("; it is held{by}") };
+        format!("it was not this call's turn for {lease} within its timeout_ms{holder}: acquire it again")
     })
 }
 

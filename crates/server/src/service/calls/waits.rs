@@ -10,6 +10,7 @@ use replica::{Absence, AcquireOptions, Answer, PoolRequest};
 
 use super::timeouts;
 use crate::identity::{self, Caller, Scope};
+use crate::service::observation::ObservedAcquire;
 use crate::service::registration::{EndReason, Registration};
 use crate::service::responder::AuditedResponder;
 use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, rights, stopping};
@@ -122,9 +123,14 @@ impl Service {
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let standby = is_standby.then(|| Box::new(self.standbys.add(&key)));
+        let observed = ObservedAcquire::new(caller, &claim, is_standby, pool.is_some());
         let reply = move |answer| {
             drop(standby);
-            match (answer, service.upgrade()) {
+            let service = service.upgrade();
+            if let (Some(observed), Some(service)) = (observed, &service) {
+                observed.finish(service, &asks, &answer);
+            }
+            match (answer, service) {
                 (Answer::NotGranted { at }, Some(service)) => {
                     service.respond_timed_out(asks, pool.map(|pool| pool.slots), at, responder)
                 }

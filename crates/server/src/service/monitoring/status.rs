@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
 use super::{Monitor, limits};
+use crate::activity::{ActivityReport, Viewer};
 use crate::metrics::{self, Entry, KeyspaceUsage, Process, Resources, Sample, SelfReport, Store};
 use crate::os::clock::wall_seconds;
 use crate::service::peer_query::{PeerQuery, admit};
@@ -79,6 +80,7 @@ impl Monitor {
             limits: limits::of_member(&self.service),
             jobs: Jobs::default(),
             job_views: Vec::new(),
+            activity: ActivityReport::default(),
             keyspaces,
             key_watches: self.service.backend.key_watches() as u64,
             etcd_calls: self.service.requests.etcd_calls(),
@@ -111,6 +113,7 @@ impl Monitor {
             sample.limits.extend(limits::of_table(&service));
             sample.problems = metrics::problems(&sample, entries);
             service.backend.peek(&mut |table, _| sample.jobs = table.jobs().clone());
+            sample.activity = service.local_activity(&Viewer::default());
             let job_views = service.job_views(&sample.jobs);
             metrics::encode(Sample { logins, job_views, ..sample })
         });

@@ -38,7 +38,7 @@ impl CallResult {
                 Reply::Counted(Counted { held, revision: at.revision.0, stale: None })
             }
             CallResult::Stale(stale, done) => mark_stale(stale, done.reply(random)),
-            CallResult::Ends { ends, at } => Reply::Ends(ends_of(ends, at)),
+            CallResult::Ends { ends, at, .. } => Reply::Ends(ends_of(ends, at)),
             CallResult::Checked { request, found: Ok(grant), at } => {
                 Reply::Checked(checked(&request, &grant, at))
             }

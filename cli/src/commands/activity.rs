@@ -1,0 +1,74 @@
+//! `tenure activity`: what each application has done, from the figures of all members.
+
+mod view;
+
+use clap::Args;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use server::ActivityReport;
+
+use crate::connect::{AdminArgs, runtime};
+use crate::exit::{Exit, Failure, quoted};
+use crate::output::{Format, Table, json_line, plain, say, write_out};
+use crate::parse;
+
+/// Show each application's calls, waits, holds, refusals and client versions.
+///
+/// An application is a credential's namespace and name. Operators and auditors see all of them, and
+/// other roles only their own. Members keep these figures in memory, so a restart loses a member's part.
+///
+/// Without a name, the busiest application is first. Columns: NAMESPACE; APPLICATION; CALLS (in this
+/// hour and the previous one); BUSY SINCE (when its calls reached that level); REFUSALS; LONGEST
+/// WAIT and LONGEST HOLD (in two days); CLIENTS. Piped output is tab-separated, without a header.
+/// Refused applications and unstable elections are reported on stderr.
+///
+/// With a name, the output has several tables: its longest waits and holds, each with its lease and
+/// holder; its last slow waits and refusals; and its calls in each hour. Scripts should use --json.
+#[derive(Debug, Args)]
+pub(crate) struct Activity {
+    /// The application's name.
+    #[arg(value_name = "APPLICATION", value_parser = parse::any_text())]
+    name: Option<String>,
+    /// Show only the applications of this namespace [default: all that you may see].
+    #[arg(short, long, value_parser = parse::namespace())]
+    namespace: Option<String>,
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+pub(crate) fn activity(args: &Activity) -> Result<Exit, Failure> {
+    let report = fetch(args)?;
+    let text = match (args.admin.json.format(), &args.name) {
+        (Format::Json, _) => json_line(&report)?,
+        (_, Some(_)) => report.applications.iter().map(view::details).collect::<Vec<_>>().join("\n"),
+        (Format::Table, None) => Table::new(&view::TITLES).format(&view::rows(&report)),
+        (Format::Plain, None) => plain(&view::rows(&report)),
+    };
+    write_out(text.as_bytes())?;
+    if !args.admin.json.json {
+        for warning in view::warnings(&report) {
+            say(warning);
+        }
+        if let Some(name) = args.name.as_ref().filter(|_| report.applications.is_empty()) {
+            say(format!(
+                "found no application {}; `tenure activity` lists those that you may see",
+                quoted(name)
+            ));
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn fetch(args: &Activity) -> Result<ActivityReport, Failure> {
+    let mut query = Vec::new();
+    for (field, value) in [("namespace", &args.namespace), ("application", &args.name)] {
+        if let Some(value) = value {
+            query.push(format!("{field}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
+        }
+    }
+    let path = format!("/v1/activity?{}", query.join("&"));
+    let body = runtime()?.block_on(args.admin.cluster.download(&path));
+    let body = body.map_err(|failure| failure.of_new_command("`tenure activity`"))?;
+    serde_json::from_slice(&body).map_err(|error| {
+        Failure::unavailable(format!("the response is not an activity report ({error}); check --endpoints"))
+    })
+}

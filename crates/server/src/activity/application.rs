@@ -1,0 +1,111 @@
+//! The handle through which an application's connections record what they do.
+
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use api::wire::Code;
+
+use super::clients::{ClientUse, Clients};
+use super::figures::{CallKind, Episode, Figures, Refusal, SLOW_WAIT_MS, is_among, keep_longest};
+use super::viewer::audience;
+
+/// The most bytes of a refusal's message that are kept.
+const MESSAGE_BYTES_MAX: usize = 1_024;
+
+/// No update of the activity can panic halfway, so poisoning is harmless.
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// One credential name at one member.
+#[derive(Debug, Default)]
+pub(crate) struct Application {
+    /// The credential's name.
+    pub(super) name: Arc<str>,
+    /// `None` while the application shares the row `other`.
+    pub(super) row: Mutex<Option<Box<Figures>>>,
+    /// The owner of the row `other`. `None` for that owner itself.
+    pub(super) other: Option<Arc<Application>>,
+    pub(super) clients: Mutex<Clients>,
+    /// The calls since the last upkeep.
+    pub(super) new_calls: AtomicU64,
+    /// The notes that [`super::Grants`] has for it.
+    pub(super) noted_grants: AtomicUsize,
+}
+
+impl Application {
+    fn edit<T: Default>(&self, change: impl FnOnce(&mut Figures) -> T) -> T {
+        if let Some(figures) = locked(&self.row).as_deref_mut() {
+            return change(figures);
+        }
+        self.other.as_ref().map(|other| other.edit(change)).unwrap_or_default()
+    }
+
+    /// Records a connection's client. It counts as connected while the result exists.
+    pub(crate) fn connect(&self, agent: &str, now_ms: u64) -> Arc<ClientUse> {
+        locked(&self.clients).connect(agent, now_ms)
+    }
+
+    /// Counts a call. `is_accepted` is true for an authorized call on a lease or on keys.
+    pub(crate) fn record_call(&self, kind: CallKind, is_accepted: bool, now_ms: u64) {
+        self.new_calls.fetch_add(1, Relaxed);
+        self.edit(|figures| {
+            figures.calls.add(kind);
+            figures.hour(now_ms).calls.add(kind);
+            if is_accepted {
+                figures.last_accepted_ms = Some(now_ms);
+            }
+        });
+    }
+
+    /// Counts an error response. `roots` are the leases to which the credential is restricted.
+    pub(crate) fn record_refusal(&self, code: Code, message: &str, roots: Option<&[String]>, now_ms: u64) {
+        let refusal = Refusal {
+            at_ms: now_ms,
+            code: code.as_str().to_owned(),
+            message: message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
+            audience: audience(roots),
+        };
+        self.edit(|figures| {
+            *figures.refusals.entry(refusal.code.clone()).or_default() += 1;
+            // The row lasts as long as it has an hour.
+            figures.hour(now_ms);
+            figures.add_refusal(refusal);
+        });
+    }
+
+    /// Notes a refusal that stops the application's work.
+    pub(crate) fn record_denial(&self, now_ms: u64) {
+        self.edit(|figures| figures.last_denied_ms = Some(now_ms));
+    }
+
+    /// Counts a wait. `describe` runs without a lock, and only if the wait is to be kept.
+    pub(crate) fn record_wait(&self, nanos: u64, now_ms: u64, describe: impl FnOnce() -> Episode) {
+        let took_ms = nanos / 1_000_000;
+        let is_slow = took_ms >= SLOW_WAIT_MS;
+        let is_longest = self.edit(|figures| {
+            figures.waits.add(nanos);
+            is_among(&figures.hour(now_ms).waits, took_ms)
+        });
+        if !is_slow && !is_longest {
+            return;
+        }
+        let wait = describe();
+        self.edit(|figures| {
+            if is_slow {
+                figures.add_slow_wait(wait.clone());
+            }
+            keep_longest(&mut figures.hour(now_ms).waits, [wait]);
+        });
+    }
+
+    pub(super) fn record_hold(&self, nanos: u64, now_ms: u64, describe: impl FnOnce() -> Episode) {
+        self.edit(|figures| {
+            figures.holds.add(nanos);
+            let longest = &mut figures.hour(now_ms).holds;
+            if is_among(longest, nanos / 1_000_000) {
+                keep_longest(longest, [describe()]);
+            }
+        });
+    }
+}

@@ -1,0 +1,100 @@
+//! What each application does at this member: the evidence that remains after an incident.
+//!
+//! An *application* is a credential's namespace and name, so random lease names add nothing.
+//!
+//! ```text
+//! calls, refusals, waits ──────────────▶ Application ─▶ its row of Figures, or the row `other`
+//! grant ─▶ Grants ─▶ its end ─┬─ a lock's ──▲
+//!                             └─ a standby's ─▶ Elections
+//! ```
+//!
+//! All of it is in memory, has a fixed limit, and affects no decision about a lease. Times are
+//! those of the wall clock, in Unix milliseconds. No code here uses the replica, so the replica may
+//! call it under the table's lock.
+
+mod application;
+mod clients;
+mod elections;
+mod figures;
+mod grants;
+mod report;
+mod rows;
+#[cfg(test)]
+mod tests;
+mod viewer;
+
+use std::sync::Mutex;
+
+use lease::{EndReason, Event, EventKind};
+
+pub(crate) use application::Application;
+use application::locked;
+pub(crate) use clients::ClientUse;
+pub use clients::ClientVersion;
+use elections::Elections;
+pub use elections::UnstableElection;
+pub(crate) use figures::{BOUNDS_MS, CallKind};
+pub use figures::{Calls, Durations, Episode, Figures, Hour, Refusal};
+use grants::Grants;
+pub(crate) use grants::Purpose;
+pub use report::{ActivityReport, ApplicationActivity};
+use rows::Rows;
+pub(crate) use viewer::Viewer;
+
+/// The activity at one member.
+#[derive(Debug, Default)]
+pub(crate) struct Activity {
+    pub(crate) rows: Rows,
+    pub(crate) grants: Grants,
+    pub(crate) elections: Elections,
+    /// When [`Activity::is_upkeep_due`] last returned true.
+    upkeep_ms: Mutex<u64>,
+}
+
+/// The interval of upkeep.
+const UPKEEP_EVERY_MS: u64 = 5_000;
+
+impl Activity {
+    /// Records the ends of the grants that this member's clients got.
+    pub(crate) fn on_events(&self, events: &[Event], now_ms: impl Fn() -> u64) {
+        for event in events {
+            let EventKind::Ended { key, end } = &event.what else { continue };
+            let Some(grant) = self.grants.take(end.token) else { continue };
+            // Its holder never believed in it.
+            if end.why == EndReason::Unconfirmed {
+                continue;
+            }
+            let now_ms = now_ms();
+            let held = grant.began.elapsed();
+            let episode = || Episode::of_hold(key, end, held.as_millis() as u64, now_ms);
+            match grant.purpose {
+                Purpose::Lock => grant.application.record_hold(held.as_nanos() as u64, now_ms, episode),
+                Purpose::Standby { arrived_ms } => {
+                    self.elections.record_term(key, &grant.application.name, arrived_ms, episode())
+                }
+            }
+        }
+    }
+
+    /// Returns true once in each interval of upkeep.
+    pub(crate) fn is_upkeep_due(&self, now_ms: u64) -> bool {
+        let mut last_ms = locked(&self.upkeep_ms);
+        let is_due = now_ms.abs_diff(*last_ms) >= UPKEEP_EVERY_MS;
+        if is_due {
+            *last_ms = now_ms;
+        }
+        is_due
+    }
+
+    /// The part of this member's activity that `viewer` asks for, and may see.
+    pub(crate) fn report(&self, viewer: &Viewer, now_ms: u64) -> ActivityReport {
+        let elections = self.elections.unstable().into_iter();
+        ActivityReport {
+            now_ms,
+            bounds_ms: BOUNDS_MS.to_vec(),
+            applications: self.rows.report(viewer),
+            unstable_elections: elections.filter(|it| viewer.selects_election(it)).collect(),
+            silent_members: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Reads the activity of applications at all members.
+
+use api::wire::Problem;
+use futures_util::future::join_all;
+use lease::Role;
+
+use crate::activity::{ActivityReport, Viewer};
+use crate::identity::{Caller, Operation};
+use crate::os::clock::wall_millis;
+use crate::service::peer_query::{PeerQuery, admit};
+use crate::service::{Service, parse, rights};
+use crate::spelling::composed;
+
+impl Service {
+    /// The applications that the caller may see. With `name`, only those, and with their details.
+    /// This needs no leader.
+    pub(crate) async fn activity(
+        &self,
+        caller: &Caller,
+        namespace: Option<String>,
+        name: Option<String>,
+    ) -> Result<ActivityReport, Problem> {
+        let principal = &caller.principal;
+        let namespace = principal.narrowed(namespace);
+        let _permit = self.permit(caller, Operation::List, rights::many(namespace.as_deref(), None))?;
+        let namespace = namespace.as_deref().map(parse::namespace).transpose()?;
+        let own = (principal.namespace.as_deref().map(str::to_owned), principal.name.to_string());
+        let viewer = Viewer {
+            namespace: namespace.map(|namespace| namespace.as_str().to_owned()),
+            name: name.map(|name| composed(&name).into_owned()),
+            own: (!matches!(principal.role, Role::Operator | Role::Auditor)).then_some(own),
+            roots: principal.roots().map(<[_]>::to_vec),
+        };
+        let _query = admit(&self.peers.activity_reads)?;
+        let members = self.other_members();
+        let query = PeerQuery::Activity(viewer.clone());
+        let responses = join_all(members.iter().map(|member| self.peers.query(member.id, &query))).await;
+        let mut own = self.local_activity(&viewer);
+        let mut others = Vec::new();
+        for (member, response) in members.iter().zip(responses) {
+            match response {
+                Ok(report) => others.push(report),
+                Err(_) => own.silent_members.push(member.id.to_string()),
+            }
+        }
+        Ok(own.merged(others, viewer.name.is_some()))
+    }
+
+    /// This member's part of [`Service::activity`]. The caller must have been authorized.
+    pub(crate) fn local_activity(&self, viewer: &Viewer) -> ActivityReport {
+        self.access_control.activity.report(viewer, wall_millis())
+    }
+}

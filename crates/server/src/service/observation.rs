@@ -1,0 +1,144 @@
+//! Tells the [activity](crate::activity) about waits and grants, and keeps it in step with the table.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use lease::{Claim, Holder, Key, MARKER_INFIX, Outcome, Table, Time, Ttl};
+use replica::Answer;
+
+use super::{CallResult, Service};
+use crate::activity::{Activity, Application, Episode, Purpose};
+use crate::identity::Caller;
+use crate::os::clock::wall_millis;
+
+/// An acquire whose wait and grant belong to an application's figures.
+pub(super) struct ObservedAcquire {
+    application: Arc<Application>,
+    holder: Holder,
+    began: Instant,
+    purpose: Purpose,
+}
+
+/// A claim whose grants belong to an application's figures.
+pub(super) struct ObservedClaim {
+    activity: Arc<Activity>,
+    application: Arc<Application>,
+}
+
+impl ObservedAcquire {
+    /// Returns `None` for a marker, and for a standby of a pool. Their long waits are normal.
+    pub(super) fn new(caller: &Caller, claim: &Claim, is_standby: bool, is_pool: bool) -> Option<Self> {
+        if (is_standby && is_pool) || claim.key.name.as_str().contains(MARKER_INFIX) {
+            return None;
+        }
+        Some(ObservedAcquire {
+            application: caller.application.clone()?,
+            holder: claim.holder.clone(),
+            began: Instant::now(),
+            purpose: if is_standby { Purpose::Standby { arrived_ms: wall_millis() } } else { Purpose::Lock },
+        })
+    }
+
+    /// Records the answer. Call it before the client gets that, so that the note precedes the release.
+    pub(super) fn finish(self, service: &Service, key: &Key, answer: &Answer) {
+        let (grant, outcome) = match answer {
+            Answer::Decided { outcome: Outcome::Granted(grant) | Outcome::Extended(grant), at }
+            | Answer::Slot { grant, at, .. } => (Some((grant.token, at.now)), "granted"),
+            Answer::NotGranted { .. } => (None, "gave_up"),
+            // The newer call continues this wait.
+            Answer::Replaced { .. } => return,
+            _ => (None, "failed"),
+        };
+        if self.purpose == Purpose::Lock {
+            self.record_wait(service, key, answer, outcome);
+        }
+        if let Some((token, since)) = grant {
+            service.access_control.activity.grants.note(token, self.application, since, self.purpose);
+        }
+    }
+
+    fn record_wait(&self, service: &Service, key: &Key, answer: &Answer, outcome: &str) {
+        let waited = Ttl::from_nanos(self.began.elapsed().as_nanos() as u64);
+        let now_ms = wall_millis();
+        self.application.record_wait(waited.as_nanos(), now_ms, || {
+            let (lease, own) = match answer {
+                Answer::Slot { slot, grant, .. } => (key.pool_slot(*slot), Some(grant.token)),
+                Answer::Decided { outcome: Outcome::Granted(grant) | Outcome::Extended(grant), .. } => {
+                    (None, Some(grant.token))
+                }
+                _ => (None, None),
+            };
+            let mut previous = None;
+            service.backend.peek(&mut |table, at| {
+                let Some(view) = service.legacy.keys.get(table, lease.as_ref().unwrap_or(key)) else {
+                    return;
+                };
+                let current = view.grant.filter(|grant| Some(grant.token) != own).map(|grant| grant.holder);
+                let last = view.last_end.filter(|end| end.at.until(at.now) <= waited && own.is_some());
+                previous = current.or(last.map(|end| end.holder));
+            });
+            Episode {
+                at_ms: now_ms,
+                took_ms: waited.as_millis(),
+                namespace: key.namespace.as_str().to_owned(),
+                name: key.name.as_str().to_owned(),
+                holder: self.holder.as_str().to_owned(),
+                outcome: outcome.to_owned(),
+                previous_holder: previous.map(|holder| holder.as_str().to_owned()),
+            }
+        });
+    }
+}
+
+impl ObservedClaim {
+    pub(super) fn new(service: &Service, caller: &Caller) -> Option<ObservedClaim> {
+        let application = caller.application.clone()?;
+        Some(ObservedClaim { activity: Arc::clone(&service.access_control.activity), application })
+    }
+
+    pub(super) fn finish(self, result: &CallResult) {
+        let (grants, at) = match result {
+            CallResult::Answered {
+                request,
+                answer: Answer::Decided { outcome: Outcome::Granted(grant), at },
+            } if !request.name.contains(MARKER_INFIX) => (std::slice::from_ref(grant), at),
+            CallResult::ClaimedAll {
+                answer: Answer::Decided { outcome: Outcome::GrantedAll(all), at },
+                ..
+            } => (&all[..], at),
+            _ => return,
+        };
+        for grant in grants {
+            self.activity.grants.note(grant.token, Arc::clone(&self.application), at.now, Purpose::Lock);
+        }
+    }
+}
+
+impl Service {
+    pub(super) fn maintain_activity(&self) {
+        let (activity, now_ms) = (&self.access_control.activity, wall_millis());
+        if !activity.is_upkeep_due(now_ms) {
+            return;
+        }
+        activity.rows.run_upkeep(now_ms);
+        activity.grants.sweep(|notes| {
+            self.map_in_table(notes, |table, now, &(token, since)| {
+                // A follower can learn of a grant before it has applied it.
+                (since < now && table.grant_owner(token).is_none()).then_some(token)
+            })
+        });
+        activity.elections.clear_stable(now_ms, |keys| {
+            self.map_in_table(keys, |table, now, key| {
+                let since = self.legacy.keys.get(table, key).and_then(|lease| lease.grant?.since);
+                Some(since.map_or(0, |since| since.until(now).as_millis()))
+            })
+        });
+    }
+
+    fn map_in_table<T, U>(&self, items: &[T], map: impl Fn(&Table, Time, &T) -> Option<U>) -> Vec<U> {
+        let mut found = Vec::new();
+        self.backend
+            .peek(&mut |table, at| found.extend(items.iter().filter_map(|it| map(table, at.now, it))));
+        found
+    }
+}

@@ -1,0 +1,168 @@
+//! The evidence that remains after an incident: `/v1/activity`, its metrics, and the second audit log.
+
+use serde_json::{Value, json};
+use support::guarded::Guarded;
+use support::{Session, ask, call, until};
+
+fn app(guarded: &Guarded, name: &str, mut fields: Value) -> (String, String) {
+    fields["namespace"] = "prod".into();
+    guarded.token(name, "app", &fields)
+}
+
+fn row(guarded: &Guarded, token: &str, name: &str) -> Value {
+    guarded.get(Some(token), &format!("/v1/activity?application={name}")).json()["applications"][0].clone()
+}
+
+fn acquire(name: &str, holder: &str, more: &Value) -> Value {
+    let mut body = json!({"namespace": "prod", "name": name, "holder": holder, "direct": true});
+    body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    body
+}
+
+fn release(guarded: &Guarded, name: &str) {
+    let lease = guarded.get(Some(&guarded.admin), &format!("/v1/leases/prod/{name}")).json();
+    let body = json!({"namespace": "prod", "name": name, "token": lease["held"]["token"]});
+    assert_eq!(guarded.post(Some(&guarded.admin), "/v1/release", &body).status, 200);
+}
+
+fn hold_and_release(guarded: &Guarded, session: &mut Session, name: &str, more: &Value) {
+    ask(session, 1, "acquire", acquire(name, "pod-1", more));
+    release(guarded, name);
+}
+
+fn metrics(guarded: &Guarded) -> String {
+    guarded.get(Some(&guarded.admin), "/metrics").text
+}
+
+#[test]
+fn slow_wait_names_the_holder_and_the_hold_has_its_length() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    assert_eq!(guarded.claim(&token, "prod", "billing/a", "slow").status, 200);
+    let mut patient = guarded.session(&token);
+    call(&mut patient, 1, "acquire", acquire("billing/a", "patient", &json!({})));
+    until("it waits", || guarded.get(Some(&token), "/v1/queues").json()["total"] == 1);
+    let impatient = acquire("billing/a", "impatient", &json!({"timeout_ms": 1_000}));
+    let (_, code, message) = guarded.post(Some(&token), "/v1/acquire", &impatient).problem();
+    assert_eq!((code.as_str(), message.contains("held by \"slow\"")), ("still_held", true), "{message}");
+    release(&guarded, "billing/a");
+    patient.next();
+
+    let row = row(&guarded, &token, "billing");
+    let waits = row["slow_waits"].as_array().unwrap().iter();
+    let waits: Vec<_> = waits.map(|it| json!([it["holder"], it["outcome"], it["previous_holder"]])).collect();
+    assert_eq!(waits, [json!(["impatient", "gave_up", "slow"]), json!(["patient", "granted", "slow"])]);
+    assert_eq!((&row["calls"]["claim"], &row["refusals"]), (&json!(3), &json!({"still_held": 1})));
+    assert_eq!(row["recent_refusals"][0]["message"], message);
+    let hold = &row["longest_hold"];
+    assert_eq!((&hold["name"], &hold["holder"]), (&json!("billing/a"), &json!("slow")));
+    assert!(hold["took_ms"].as_u64().unwrap() >= 1_000, "{hold}");
+    let history = guarded.get(Some(&token), "/v1/history?namespace=prod").json();
+    assert!(history["ends"][0]["held_ms"].as_u64().unwrap() > 0, "{history}");
+    let series =
+        r#"tenure_application_wait_seconds_count{application_namespace="prod",application="billing"} 2"#;
+    assert!(metrics(&guarded).contains(series));
+}
+
+#[test]
+fn failing_leader_is_unstable_and_is_no_lock() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    let (_, stranger) = app(&guarded, "payroll", json!({}));
+    let mut session = guarded.session(&token);
+    let unstable =
+        |token: &str| guarded.get(Some(token), "/v1/activity").json()["unstable_elections"].clone();
+    for _ in 0..4 {
+        assert_eq!(unstable(&token), json!([]));
+        hold_and_release(&guarded, &mut session, "billing/leader", &json!({"standby": true}));
+        hold_and_release(&guarded, &mut session, "billing/job/for/today", &json!({}));
+    }
+    let election = &unstable(&token)[0];
+    assert_eq!((&election["terms"], &election["last_term"]["holder"]), (&json!(4), &json!("pod-1")));
+    assert_eq!(unstable(&stranger), json!([]));
+    let of_stranger = guarded.get(Some(&guarded.admin), "/v1/activity?application=payroll").json();
+    assert_eq!(of_stranger["unstable_elections"], json!([]));
+    let series = r#"tenure_election_unstable{lease_namespace="prod",lease_name="billing/leader"} 1"#;
+    assert!(metrics(&guarded).contains(series));
+    let row = row(&guarded, &token, "billing");
+    assert_eq!((&row["longest_wait"], &row["longest_hold"]), (&Value::Null, &Value::Null));
+}
+
+#[test]
+fn revoked_token_and_wrong_prefix_refuse_an_application() {
+    let guarded = Guarded::start();
+    let (id, revoked) = app(&guarded, "billing", json!({}));
+    let (_, renamed) = app(&guarded, "payroll", json!({}));
+    let (_, curious) = app(&guarded, "curious", json!({}));
+    guarded.revoke(&id);
+    until("the token is refused", || guarded.get(Some(&revoked), "/v1/whoami").status == 401);
+    assert_eq!(guarded.claim(&renamed, "prod", "wages/leader", "pod-1").status, 403);
+    assert_eq!(guarded.get(Some(&curious), "/v1/status").status, 403);
+
+    let state = |name| {
+        let row = row(&guarded, &guarded.admin, name);
+        (row["refused"] == true, row["denial"]["message"].as_str().unwrap_or_default().to_owned())
+    };
+    assert_eq!(state("billing"), (true, format!("token {id} was revoked")));
+    assert!(matches!(state("payroll"), (true, message) if message.contains("wages/leader")));
+    assert!(!state("curious").0, "a service does not need the status");
+    assert_eq!(metrics(&guarded).matches("tenure_application_denial_age_seconds{").count(), 2);
+}
+
+#[test]
+fn app_sees_nothing_of_another_application() {
+    let guarded = Guarded::start();
+    let (_, billing) = app(&guarded, "billing", json!({}));
+    let (_, namesake) = app(&guarded, "billing", json!({"leases": ["secret"]}));
+    let (_, payroll) = app(&guarded, "secret", json!({}));
+    for (token, name) in [(&namesake, "secret/one"), (&payroll, "secret/two")] {
+        assert_eq!(guarded.claim(token, "prod", name, "pod-1").status, 200);
+        assert_eq!(guarded.claim(token, "prod", name, "pod-2").status, 409);
+        release(&guarded, name);
+        hold_and_release(&guarded, &mut guarded.session(token), "secret/b", &json!({}));
+        assert_eq!(guarded.claim(token, "prod", "elsewhere/secret", "pod-2").status, 403);
+    }
+    let shows_secret = |token: &str, query: &str| {
+        let answer = guarded.get(Some(token), &format!("/v1/activity?{query}"));
+        assert_eq!(answer.status, 200);
+        answer.text.contains("secret")
+    };
+    for query in ["", "application=billing", "application=secret"] {
+        assert_eq!(
+            [&billing, &guarded.admin].map(|token| shows_secret(token, query)),
+            [false, true],
+            "{query}"
+        );
+    }
+    assert!(shows_secret(&namesake, "application=billing"));
+}
+
+#[test]
+fn clients_come_from_headers_and_hellos() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    ask(&mut guarded.session(&token), 1, "hello", json!({"version": 1, "agent": "tenure-python 0.1.3"}));
+    let _request = guarded.begin_with(&token, "GET /v1/hello HTTP/1.1\r\nuser-agent: tenure-go");
+    until("both clients are listed", || {
+        let row = row(&guarded, &token, "billing");
+        let clients = row["clients"].as_array().unwrap().iter();
+        let clients: Vec<_> = clients.map(|it| json!([it["language"], it["version"], it["old"]])).collect();
+        clients.contains(&json!(["python", "0.1.3", true])) && clients.contains(&json!(["go", null, true]))
+    });
+}
+
+#[test]
+fn locks_do_not_rotate_a_revoke_out_of_the_second_audit_log() {
+    let guarded = Guarded::start_changed("", |config| config.audit_bytes_max = 2_000);
+    let (id, _) = app(&guarded, "billing", json!({}));
+    guarded.revoke(&id);
+    for number in 0..40 {
+        assert_eq!(guarded.claim(&guarded.admin, "prod", &format!("lock{number}"), "h").status, 200);
+    }
+    let read = |name| std::fs::read_to_string(guarded.folder.path().join(name)).unwrap_or_default();
+    let first_log = || read("audit.jsonl") + &read("audit.jsonl.older");
+    until("the locks are audited", || first_log().contains("lock39"));
+    assert!(!first_log().contains(&id));
+    until("the revoke is audited", || read("audit.jsonl.admin").matches(&id).count() == 2);
+    assert!(!read("audit.jsonl.admin").contains("claim"));
+}
