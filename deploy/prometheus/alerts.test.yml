@@ -669,3 +669,47 @@ tests:
             exp_annotations:
               summary: Cluster tenure reports backup_failed. Run `tenure status`.
               runbook_url: docs/reference/monitoring.md#other-problems
+
+  - name: leaders keep stopping
+    interval: 1m
+    input_series:
+      - series: tenure_election_unstable{job="tenure",instance="a",lease_namespace="prod",lease_name="billing/leader"}
+        values: 1x10
+      - series: tenure_election_unstable{job="tenure",instance="a",lease_namespace="prod",lease_name="recovered"}
+        values: 1x5 stale
+    alert_rule_test:
+      - { alertname: TenureElectionUnstable, eval_time: 5m, exp_alerts: [] }
+      - alertname: TenureElectionUnstable
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, lease_namespace: prod, lease_name: billing/leader }
+            exp_annotations:
+              summary: The leaders of billing/leader in namespace prod of cluster tenure keep stopping.
+              runbook_url: docs/reference/monitoring.md#unstable-election
+
+  - name: an application is refused, unless another member accepts it or it has merely become idle
+    interval: 1m
+    input_series:
+      - series: tenure_application_denial_age_seconds{job="tenure",instance="a",application_namespace="prod",application="revoked"}
+        values: 0+60x30
+      - series: tenure_application_idle_seconds{job="tenure",instance="a",application_namespace="prod",application="revoked"}
+        values: 0+60x30
+      - series: tenure_application_denial_age_seconds{job="tenure",instance="a",application_namespace="prod",application="moved"}
+        values: 0+60x30
+      - series: tenure_application_idle_seconds{job="tenure",instance="a",application_namespace="prod",application="moved"}
+        values: 0+60x30
+      - series: tenure_application_idle_seconds{job="tenure",instance="b",application_namespace="prod",application="moved"}
+        values: 1x30
+      - series: tenure_application_denial_age_seconds{job="tenure",instance="a",application_namespace="prod",application="idle"}
+        values: 3600+60x30
+      - series: tenure_application_idle_seconds{job="tenure",instance="a",application_namespace="prod",application="idle"}
+        values: 0+60x30
+    alert_rule_test:
+      - { alertname: TenureApplicationRefused, eval_time: 19m, exp_alerts: [] }
+      - alertname: TenureApplicationRefused
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, application_namespace: prod, application: revoked }
+            exp_annotations:
+              summary: Application revoked in namespace prod of cluster tenure was refused, and has had no accepted call for 20 minutes.
+              runbook_url: docs/reference/monitoring.md#refused-application

@@ -86,6 +86,35 @@ groups:
             has used up its attempts.
           runbook_url: docs/reference/monitoring.md#job-out-of-attempts
 
+      # One member suffices, because each sees only the terms of its own clients. A term of five minutes
+      # ends the series, so a short outage of the leaders' database does not alert.
+      - alert: TenureElectionUnstable
+        expr: max by (job, lease_namespace, lease_name) (tenure_election_unstable)
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The leaders of {{ $labels.lease_name }} in namespace {{ $labels.lease_namespace }} of cluster
+            {{ $labels.job }} keep stopping.
+          runbook_url: docs/reference/monitoring.md#unstable-election
+
+      # The last condition spares an application that worked on for long after the denial, and is now idle.
+      - alert: TenureApplicationRefused
+        expr: |
+          min by (job, application_namespace, application) (tenure_application_denial_age_seconds)
+          unless min by (job, application_namespace, application) (tenure_application_idle_seconds) < 1200
+          unless min by (job, application_namespace, application) (tenure_application_idle_seconds)
+            < min by (job, application_namespace, application) (tenure_application_denial_age_seconds) - 1200
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Application {{ $labels.application }} in namespace {{ $labels.application_namespace }} of cluster
+            {{ $labels.job }} was refused, and has had no accepted call for 20 minutes.
+          runbook_url: docs/reference/monitoring.md#refused-application
+
       - alert: TenureSlowExtends
         expr: |
           histogram_quantile(0.99, sum by (job, le) (rate(tenure_extend_duration_seconds_bucket[5m]))) > 0.5

@@ -72,7 +72,7 @@ describe("access", () => {
   it("shows a reader its namespace without actions, until its token is revoked", async () => {
     const token = await member.createToken("guest", "reader", "--namespace", "shop");
     const page = await open(member, "", token);
-    await shows(menu(page), ["Leases", "Jobs"]);
+    await shows(menu(page), ["Leases", "Jobs", "Applications"]);
     await shows(column(card(page, "Current leases"), "Name"), ["mysql"]);
     await follow(page, "mysql");
     await shows(fact(page, "Holder"), ["mysql/0"]);

@@ -7,6 +7,7 @@ import { BOARD, BOARD_FILE } from "./grafana/board.js";
 import { ROWS } from "./grafana/panels.js";
 import { initCluster } from "./support/cluster.js";
 import { addJobsAtLimits } from "./support/fleet.js";
+import { stageIncidents } from "./support/incidents.js";
 import { Prometheus } from "./support/prometheus.js";
 import { DAY_MS, runJob } from "./support/scene.js";
 import { eventually, run, stopAll } from "./support/system.js";
@@ -54,6 +55,9 @@ describe("deploy", () => {
     const prometheus = await Prometheus.start(members);
     await members[0].createToken("temporary", "reader", "--expires", "720h");
     await members[0].exercise("lease");
+    await stageIncidents(members[0]);
+    for (const name of ["TenureElectionUnstable", "TenureApplicationRefused"])
+      await eventually(async () => assert.ok((await prometheus.alerts()).includes(name), name));
     for (const { title, queries } of Object.values(ROWS).flat()) {
       for (const query of Object.entries(queries)) {
         await eventually(async () => {

@@ -85,7 +85,7 @@ describe("a realistic fleet", () => {
 
     // The standbys and the job's replicas have now waited longer than the deployment did.
     await resolveProblems();
-    await shows(card(page, "Needs attention"), /No job, pool or lock/);
+    await shows(card(page, "Needs attention"), /No leader, application, job, pool or lock/);
     await member.enqueue("shards/orders-0000", "newcomer");
     await shows(card(page, "Longest waits"), /newcomer/);
     await shows(amberOrRed(page), []);

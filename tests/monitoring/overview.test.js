@@ -1,4 +1,4 @@
-// The overview of a cluster on each store, in a real browser.
+// The overview and the page about a cluster on each store, in a real browser.
 
 import assert from "node:assert/strict";
 import { after, afterEach, describe, it } from "node:test";
@@ -31,7 +31,7 @@ describe("overview", () => {
     const [first, second, third] = await startDevCluster();
     const grant = await second.claim("busy", "alice");
     await second.enqueue("busy", "bob");
-    const page = await open(first, "");
+    const page = await open(first, "cluster");
     await shows(column(card(page, "Members"), "Role"), /leader/);
     await shows(fact(page, "Leases held"), ["1"]);
     await shows(fact(page, "Waiters and standbys"), ["1"]);
@@ -46,6 +46,7 @@ describe("overview", () => {
     await assertAccessible(page);
     await second.kill();
     await shows(fact(page, "Leader"), ["none"]);
+    await follow(page, "Overview");
     await shows(card(page, "Needs attention"), /Not all .* checked/);
     await follow(page, "Leases");
     await shows(page.getByRole("main"), /out of date.*busy.*waiters are unknown/);
@@ -63,7 +64,7 @@ describe("overview", () => {
     // With one status only, the page cannot compute a rate by itself.
     await page.clock.install();
     await page.clock.pauseAt(Date.now() + 3_600_000);
-    await page.goto(early.url);
+    await page.goto(`${early.url}/#/cluster`);
     await shows(card(page, "Rates"), /Rejections 0\/s/);
     await shows(fact(card(page, "Ordinary refusals"), "held"), /^[1-9]/);
     await shows(fact(card(page, "Rejections"), "held"), []);
@@ -82,7 +83,7 @@ describe("overview", () => {
     const page = await newTab();
     const json = { members: [{ id: "1", samples }] };
     await page.route("**/v1/status/recent", (route) => route.fulfill({ json }));
-    await page.goto(early.url);
+    await page.goto(`${early.url}/#/cluster`);
     await shows(card(page, "Extend latency").locator(".y-axis span").first(), /^\d+ s$/);
   });
 
@@ -107,7 +108,7 @@ describe("overview", () => {
     const first = await startDevMember("--store", postgres.url);
     const second = await startDevMember("--store", postgres.url);
     const { token } = await first.claim("stored", "alice");
-    const page = await open(second, "");
+    const page = await open(second, "cluster");
     for (const server of [first, second]) {
       await shows(
         column(card(page, "Members"), "Member"),

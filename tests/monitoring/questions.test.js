@@ -19,7 +19,10 @@ const MIB = 2 ** 20;
  * @param {Member[]} members
  */
 async function observe(members) {
-  const [prometheus, page] = await Promise.all([Prometheus.start(members), open(members[0], "")]);
+  const [prometheus, page] = await Promise.all([
+    Prometheus.start(members),
+    open(members[0], "cluster"),
+  ]);
   return {
     page,
     /**

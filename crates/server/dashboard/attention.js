@@ -1,6 +1,8 @@
-// The overview's first card: overdue, hung and failing jobs, full pools, and blocked locks.
+// The overview's first card: failing leaders, refused applications, overdue, hung and failing jobs,
+// full pools, and blocked locks.
 
-/** @import { Contention, JobPage } from "./types.js" */
+/** @import { Activity, Contention, JobPage } from "./types.js" */
+import { problemItems } from "./applications.js";
 import { html, render } from "./dom.js";
 import { count } from "./format.js";
 import { jobItem, queueItem } from "./items.js";
@@ -18,34 +20,41 @@ export function attentionCard() {
   /**
    * @param {Contention | undefined} contention
    * @param {JobPage | undefined} page
+   * @param {Activity | undefined} activity
    */
-  function draw(contention, page) {
+  function draw(contention, page, activity) {
     const { jobs, now_ms: now } = page ?? { jobs: [], now_ms: 0 };
     const { queues, total, truncated } = contention ?? { queues: [], total: 0 };
     const blocked = queues.filter(isBlocked);
     const notOverdue = jobs.filter((job) => !isOverdue(job));
-    const kinds = [
+    const subjects = [
       jobs.filter(isOverdue),
       notOverdue.filter(hasHitLimit),
       blocked.filter(({ slots }) => slots),
       blocked.filter(({ slots }) => !slots),
       notOverdue.filter((job) => isFailing(job) && !hasHitLimit(job)),
     ];
-    const items = kinds.flatMap((kind) =>
-      kind.slice(0, limit).map((it) => ("attempts" in it ? jobItem(it, now) : queueItem(it))),
-    );
-    const hidden = kinds.flat().length - items.length;
-    const isPartial = !contention || !page || truncated || total > queues.length;
+    const problems = activity ? problemItems(activity) : [];
+    const items = [
+      ...problems.flatMap((kind) => kind.slice(0, limit)),
+      ...subjects.flatMap((kind) =>
+        kind.slice(0, limit).map((it) => ("attempts" in it ? jobItem(it, now) : queueItem(it))),
+      ),
+    ];
+    const hidden = problems.flat().length + subjects.flat().length - items.length;
+    const isPartial = !contention || !page || !activity || truncated || total > queues.length;
     function showAll() {
       limit = Infinity;
-      draw(contention, page);
+      draw(contention, page, activity);
     }
     render(
       content,
       items.length > 0 && html("ul", { class: "items" }, ...items),
       hidden > 0 && button(`Show ${count(hidden)} more`, showAll),
-      isPartial && note("Not all jobs and queues could be checked."),
-      !isPartial && items.length === 0 && note("No job, pool or lock needs attention."),
+      isPartial && note("Not all applications, jobs and queues could be checked."),
+      !isPartial &&
+        items.length === 0 &&
+        note("No leader, application, job, pool or lock needs attention."),
     );
   }
   return { element: card("Needs attention", content), draw };

@@ -1,4 +1,4 @@
-// The overview's charts and totals: rates, latencies, ended grants and rejections.
+// The cluster's charts and totals: rates, latencies, ended grants and rejections.
 
 /** @import { Counter, Interval, Total } from "./samples.js" */
 /** @import { Status } from "./types.js" */
@@ -18,7 +18,7 @@ const RATES = {
 };
 const HISTOGRAMS = {
   extend: "Extend",
-  claim: "Claim",
+  claim: "Claim, without acquires",
   handover: "Release to confirmed grant",
   commit: "Commit",
   disk_sync: "Disk sync",

@@ -1,10 +1,11 @@
-// The overview's cards about leases: problems, waits, leaders, jobs, and recently lost leases.
+// The overview's cards: problems, applications, waits, leaders, jobs, and recently lost leases.
 //
-// These reads need a leader, and the status does not. They therefore have their own feeds, so that
+// Most of these reads need a leader, and the status does not. They therefore have their own feeds, so that
 // they cannot delay the status during an outage.
 
 /** @import { Api } from "./api.js" */
-/** @import { Contention, Feed, JobPage, Matches, Status } from "./types.js" */
+/** @import { Activity, Contention, Feed, JobPage, Matches, Status } from "./types.js" */
+import { applicationsTable, silentBanner } from "./applications.js";
 import { attentionCard } from "./attention.js";
 import { html, render } from "./dom.js";
 import { plural } from "./format.js";
@@ -20,6 +21,7 @@ import { stateBadges } from "./state.js";
 import { NO_ANSWER, card, loading, note } from "./widgets.js";
 
 const ITEMS = 4;
+const APPLICATIONS = 6;
 /** The lost leases are chosen from this many, in the order of names. */
 const CANDIDATES = 200;
 const REST_MS = 5000;
@@ -43,6 +45,18 @@ function queueList(contention, state) {
   if (!queues?.length) return [note(queues ? empty : NO_QUEUES)];
   const items = queues.slice(0, ITEMS).map(queueItem);
   return shortList(items, address("leases", { state }), `Show ${plural(queues.length, noun)}`);
+}
+
+/** @param {Activity | undefined} activity */
+function applicationList(activity) {
+  if (!activity) return [note("Not available: the member did not provide it.")];
+  const { applications } = activity;
+  const label = `Show ${plural(applications.length, "application")}`;
+  return [
+    silentBanner(activity),
+    applicationsTable(applications.slice(0, APPLICATIONS)),
+    html("a", { href: address("applications"), class: "more" }, label),
+  ];
 }
 
 /** @param {JobPage | undefined} page */
@@ -72,29 +86,34 @@ async function recentlyLost(api) {
 /**
  * @param {Api} api
  * @param {() => Status | undefined} status The last status, once one has arrived.
- * @returns {{attention: HTMLElement, element: HTMLElement, feeds: Feed[]}}
+ * @returns {{elements: HTMLElement[], feeds: Feed[]}}
  */
 export function highlights(api, status) {
   const attention = attentionCard();
   const titles = ["Leaders", "Jobs", "Longest waits", "Recently lost"];
   const contents = titles.map(() => html("div", { class: "stack" }, loading()));
   const [leaders, jobs, waits, lost] = contents;
+  const applications = html("div", { class: "stack" }, loading());
   const isLeaderless = () => status() !== undefined && !status()?.leader;
   const noLeaderNote = () => note("Not available without a leader.");
   const pace = new SearchPace();
   let scanned = false;
 
   /** @param {AbortSignal} signal */
-  async function refreshQueuesAndJobs(signal) {
+  async function refreshLists(signal) {
+    /** @type {Activity | undefined} */
+    const activity = await api.getOptional("v1/activity", {});
+    if (signal.aborted) return;
+    render(applications, ...applicationList(activity));
     if (isLeaderless()) {
       for (const content of [waits, leaders, jobs]) render(content, noLeaderNote());
-      return attention.draw(undefined, undefined);
+      return attention.draw(undefined, undefined, activity);
     }
     const page = await runs.readAllJobs(api);
     const needsUpgrade = !page && !(await runs.keepsReports(api));
     const contention = await readQueues(api, { namespace: "", prefix: "" });
     if (signal.aborted) return;
-    attention.draw(contention, page);
+    attention.draw(contention, page, activity);
     render(waits, ...queueList(contention, "contended"));
     render(leaders, ...queueList(contention, "leaders"));
     render(jobs, ...(needsUpgrade ? [runs.upgradeNote()] : jobList(page)));
@@ -113,10 +132,13 @@ export function highlights(api, status) {
   const scanRestMs = () => Math.max(REST_MS, scanned ? pace.restMs(status()?.held ?? 0) : 0);
   const cards = titles.map((title, index) => card(title, contents[index]));
   return {
-    attention: attention.element,
-    element: html("div", { class: "columns highlights" }, ...cards),
+    elements: [
+      attention.element,
+      card("Applications", applications),
+      html("div", { class: "columns highlights" }, ...cards),
+    ],
     feeds: [
-      { refresh: refreshQueuesAndJobs, restMs: () => REST_MS },
+      { refresh: refreshLists, restMs: () => REST_MS },
       { refresh: refreshLost, restMs: scanRestMs },
     ],
   };

@@ -57,6 +57,12 @@ export function historyTable(ends, { withNames }) {
       phone: withNames ? undefined : "lead",
       cell: ({ end }) => userText(end.holder),
     },
+    {
+      title: "Held",
+      numeric: true,
+      phone: "labelled",
+      cell: ({ held_ms }) => held_ms !== undefined && duration(held_ms),
+    },
     { title: "Reason", cell: ({ end }) => reason(end) },
     {
       title: "Ended",

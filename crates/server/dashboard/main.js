@@ -1,11 +1,14 @@
 // The dashboard's entry point: identifies the user, shows the view that the address names, and
 // reports failures.
 //
-//   main ──▶ overview | leases | lease | jobs ──▶ widgets ──▶ dom
+//   main ──▶ a view, such as overview or leases ──▶ widgets ──▶ dom
 //     └────▶ live: repeats the view's refresh ──▶ events ──▶ api
 
 /** @import { Context, Identity, View } from "./types.js" */
 import { Api, hasCode } from "./api.js";
+import { applicationView } from "./application.js";
+import { applicationsView } from "./applications.js";
+import { clusterView } from "./cluster.js";
 import { html, render } from "./dom.js";
 import { errorMessage, timeOfDay } from "./format.js";
 import { jobsView } from "./jobs.js";
@@ -88,7 +91,8 @@ function show(next) {
 function menuOf({ role, namespace }) {
   if (role === "unit") return { lease: "Own lease" };
   const seesCluster = (role === "operator" || role === "auditor") && !namespace;
-  return { ...(seesCluster && { overview: "Overview" }), leases: "Leases", jobs: "Jobs" };
+  const menu = { leases: "Leases", jobs: "Jobs", applications: "Applications" };
+  return seesCluster ? { overview: "Overview", ...menu, cluster: "Cluster" } : menu;
 }
 
 function navigate() {
@@ -96,13 +100,17 @@ function navigate() {
   const { identity } = context;
   const menu = menuOf(identity);
   const { view: wanted, parameters } = currentRoute();
-  const current = wanted === "lease" || Object.hasOwn(menu, wanted) ? wanted : Object.keys(menu)[0];
+  const isDetail = wanted === "lease" || (wanted === "application" && "applications" in menu);
+  const current = isDetail || Object.hasOwn(menu, wanted) ? wanted : Object.keys(menu)[0];
   const links = Object.entries(menu).map(([name, title]) =>
     html("a", { href: address(name), "aria-current": name === current && "page" }, title),
   );
   render(navigationBar, ...links);
 
   if (current === "overview") return show(overview(context));
+  if (current === "cluster") return show(clusterView(context));
+  if (current === "applications") return show(applicationsView(context));
+  if (current === "application") return show(applicationView(context, parameters));
   if (current === "leases") return show(new LeaseList(context, parameters));
   if (current === "jobs") return show(jobsView(context, parameters));
   const namespace = parameters.get("namespace") ?? identity.namespace ?? "default";

@@ -1,41 +1,12 @@
-// The overview: health, members, rates and latencies of the whole cluster, and ways into its leases.
+// The overview, for the owners of services: what needs attention, the applications and their leases.
 
-/** @import { Context, Recent, Status, View } from "./types.js" */
+/** @import { Context, Status, View } from "./types.js" */
+import { leaseTiles } from "./cluster.js";
 import { html, render } from "./dom.js";
-import { charts, totalCards } from "./figures.js";
-import { count } from "./format.js";
 import { highlights } from "./highlights.js";
-import { healthBadge, healthReasons, membersCard } from "./members.js";
+import { healthBadge, healthReasons } from "./members.js";
 import { address } from "./route.js";
-import { Samples, totalDuring, totalSinceStart } from "./samples.js";
-import { definitions, field, heading, loading, note, searchInput } from "./widgets.js";
-
-const STORES = { raft: "Raft", postgresql: "PostgreSQL" };
-
-/** Outlives the view, so that the totals continue when the user returns. */
-const samples = new Samples();
-
-/**
- * @param {string} title
- * @param {number | undefined} value
- * @param {string} state The filter of the list that the tile opens.
- */
-function linkedTile(title, value, state) {
-  const text = value === undefined ? "unknown" : count(value);
-  const attributes = { href: address("leases", { state }), "aria-label": `${title}: ${text}` };
-  return { [title]: html("a", attributes, text) };
-}
-
-/** @param {Status} status */
-function tiles(status) {
-  const healthy = status.members.filter(({ health }) => health === "ok");
-  return definitions("tiles", {
-    Leader: status.leader ? `Member ${status.leader}` : "none",
-    "Healthy members": `${healthy.length} of ${status.members.length}`,
-    ...linkedTile("Leases held", status.held, "held"),
-    ...linkedTile("Waiters and standbys", status.waiters, "contended"),
-  });
-}
+import { definitions, heading, searchInput } from "./widgets.js";
 
 function searchForm() {
   const label = "Find a lease or holder";
@@ -57,55 +28,17 @@ export function overview({ api }) {
   /** @type {Status | undefined} */
   let status;
   const health = html("span", { role: "status" });
-  const summary = html("div", { class: "stack" }, loading());
-  const counts = html("div");
-  const leases = highlights(api, () => status);
-  const cluster = html("div", { class: "stack" });
-  const totals = html("div", { class: "columns" });
-  const period = html(
-    "select",
-    {},
-    html("option", { value: "start" }, "Since each member started"),
-    html("option", { value: "page" }, "While this page was open, up to 5 min"),
-  );
-  period.onchange = draw;
+  const summary = html("div", { class: "stack" });
+  const cards = highlights(api, () => status);
 
-  function draw() {
-    if (!status) return;
-    render(health, "Health ", healthBadge(status));
-    render(
-      summary,
-      note(
-        `Cluster ${status.cluster} on ${STORES[status.store]}, as member ${status.member} sees it`,
-      ),
-      ...healthReasons(status),
-    );
-    render(counts, tiles(status));
-    render(cluster, membersCard(status), charts(status, samples.withPast()));
-    const total =
-      period.value === "start" ? totalSinceStart(status) : totalDuring(samples.intervals);
-    render(totals, ...totalCards(status, total));
-  }
-
-  function statusFeed() {
-    let hasPast = false;
-    /** @param {AbortSignal} signal */
-    async function refresh(signal) {
-      /** @type {Status} */
-      const response = await api.get("v1/status");
-      if (signal.aborted) return;
-      status = response;
-      samples.add(status, performance.now());
-      draw();
-      if (hasPast) return;
-      /** @type {Recent | undefined} */
-      const recent = await api.getOptional("v1/status/recent", {});
-      if (signal.aborted || !recent) return;
-      hasPast = true;
-      samples.setPast(recent, performance.now());
-      draw();
-    }
-    return { refresh };
+  /** @param {AbortSignal} signal */
+  async function refresh(signal) {
+    /** @type {Status} */
+    const response = await api.get("v1/status");
+    if (signal.aborted) return;
+    status = response;
+    render(health, "Cluster health ", healthBadge(status));
+    render(summary, ...healthReasons(status), definitions("tiles", leaseTiles(status)));
   }
 
   const title = html("div", { class: "options" }, heading("Overview"), health);
@@ -114,12 +47,7 @@ export function overview({ api }) {
     { class: "stack" },
     html("div", { class: "title" }, title, searchForm()),
     summary,
-    leases.attention,
-    counts,
-    leases.element,
-    cluster,
-    html("div", { class: "title" }, field("Period of the figures below", period)),
-    totals,
+    ...cards.elements,
   );
-  return { title: "Overview", element, feeds: () => [statusFeed(), ...leases.feeds] };
+  return { title: "Overview", element, feeds: () => [{ refresh }, ...cards.feeds] };
 }

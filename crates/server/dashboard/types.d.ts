@@ -117,6 +117,7 @@ export interface End {
 
 export interface EndOf extends LeaseKey {
   end: End;
+  held_ms?: number;
 }
 
 export interface Ends {
@@ -254,4 +255,60 @@ export interface Counters {
   ends: Record<string, number>;
   rejections: Record<string, number>;
   latency: Record<string, { count: number; buckets: number[] }>;
+}
+
+/** One wait for a lease, or one hold of it. */
+export interface Episode extends LeaseKey {
+  at_ms: number;
+  took_ms: number;
+  holder: string;
+  outcome: string;
+  previous_holder?: string;
+}
+
+export interface Refusal {
+  at_ms: number;
+  code: string;
+  message: string;
+}
+
+export interface Application {
+  namespace?: string;
+  name: string;
+  refused: boolean;
+  denial?: Refusal;
+  recent_calls: number;
+  busy_since_ms?: number;
+  longest_wait?: Episode;
+  longest_hold?: Episode;
+  clients: { language: string; version?: string; old: boolean }[];
+  since_ms: number;
+  calls: Record<string, number>;
+  refusals: Record<string, number>;
+  waits: { buckets: number[] };
+  holds: { buckets: number[] };
+  last_accepted_ms?: number;
+  last_denied_ms?: number;
+  hours?: {
+    start_ms: number;
+    calls: Record<string, number>;
+    waits?: Episode[];
+    holds?: Episode[];
+  }[];
+  recent_refusals?: Refusal[];
+  slow_waits?: Episode[];
+}
+
+export interface UnstableElection {
+  since_ms: number;
+  terms: number;
+  last_term: Episode;
+}
+
+export interface Activity {
+  now_ms: number;
+  bounds_ms: number[];
+  applications: Application[];
+  unstable_elections: UnstableElection[];
+  silent_members: string[];
 }

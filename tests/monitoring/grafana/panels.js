@@ -36,6 +36,24 @@ function quantiles(operation) {
   };
 }
 
+const APPLICATION = "application_namespace, application";
+/**
+ * Adds the label `name`. A credential of the whole cluster has no namespace.
+ * @param {string} expression
+ */
+const named = (expression) =>
+  `label_join(${expression}, "name", "/", "application_namespace", "application")`;
+/** @param {string} expression */
+const perApplication = (expression) => ({ "{{name}}": named(expression) });
+
+/** @param {"wait" | "hold"} kind */
+function mean(kind) {
+  const [sum, count] = ["sum", "count"].map(
+    (part) => `sum by (${APPLICATION}) (${rate(`tenure_application_${kind}_seconds_${part}`)})`,
+  );
+  return `${sum} / ${count}`;
+}
+
 /** @type {Record<string, Graph[]>} The panels of each row. */
 export const ROWS = {
   Members: [
@@ -108,6 +126,55 @@ export const ROWS = {
       description: "Time from a release until the next waiter has confirmed its grant.",
       unit: "s",
       queries: quantiles("handover"),
+    },
+  ],
+  Applications: [
+    {
+      title: "Calls by application",
+      description:
+        "The ten busiest applications. An application is a credential's namespace and name.",
+      unit: "ops",
+      queries: perApplication(
+        `topk(10, sum by (${APPLICATION}) (${rate("tenure_application_calls_total")}))`,
+      ),
+    },
+    {
+      title: "Refusals by application",
+      description: "Error responses, including those for a lease that is taken.",
+      unit: "ops",
+      queries: {
+        "{{name}}: {{code}}": named(
+          `sum by (${APPLICATION}, code) (${rate("tenure_application_refusals_total")})`,
+        ),
+      },
+    },
+    {
+      title: "Lock waits",
+      description: "The mean wait of an application's acquires, without standbys and markers.",
+      unit: "s",
+      queries: perApplication(mean("wait")),
+    },
+    {
+      title: "Lock holds",
+      description: "The mean length of an application's grants, without standbys and markers.",
+      unit: "s",
+      queries: perApplication(mean("hold")),
+    },
+    {
+      title: "Unstable elections",
+      description: "1 for an election whose leaders keep stopping.",
+      unit: "none",
+      queries: {
+        "{{lease_namespace}}/{{lease_name}}": `max by (lease_namespace, lease_name) (${of("tenure_election_unstable")})`,
+      },
+    },
+    {
+      title: "Client versions",
+      description: "How many applications have used each client in the last two days.",
+      unit: "short",
+      queries: {
+        "{{client}}": `count by (client) (label_join(max without (instance) (${of("tenure_application_client_info")}), "client", " ", "language", "version"))`,
+      },
     },
   ],
   Latency: [

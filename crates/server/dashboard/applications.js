@@ -1,0 +1,167 @@
+// The list of applications, and the problems that their figures reveal.
+
+/** @import { Activity, Application, Context, UnstableElection, View } from "./types.js" */
+import { html, render } from "./dom.js";
+import { count, dateAndTime, duration, plural } from "./format.js";
+import { item } from "./items.js";
+import { address } from "./route.js";
+import { table } from "./table.js";
+import { badge, banner, card, heading, loading, note, userText } from "./widgets.js";
+
+/** Each read asks all members. */
+export const ACTIVITY_REST_MS = 5000;
+
+/** @param {Application} application */
+export function keyOf({ namespace, name }) {
+  return JSON.stringify([namespace, name]);
+}
+
+/** @param {Application} application */
+function applicationLink({ namespace, name }) {
+  const link = html("a", { href: address("application", { namespace, name }) }, userText(name));
+  const suffix = namespace && namespace !== "default" ? [" in ", userText(namespace)] : [];
+  return html("span", {}, link, ...suffix);
+}
+
+/**
+ * Before the alert fires, a denial matters if no accepted call has followed it.
+ * @param {Application} application
+ */
+function isDenied({ refused, last_denied_ms: denied, last_accepted_ms: accepted = 0 }) {
+  return refused || (denied !== undefined && accepted <= denied);
+}
+
+/** @param {Application} application */
+export function clientList({ clients }) {
+  const badges = clients.map(({ language, version, old }) => {
+    const text = version ? `${language} ${version}` : language;
+    return old ? badge("warning", `${text} (old)`) : badge("neutral", text);
+  });
+  return badges.length > 0 && html("span", {}, ...badges.flatMap((it) => [it, " "]));
+}
+
+/** @param {Application} application */
+export function refusalCount({ refusals }) {
+  return Object.values(refusals).reduce((sum, value) => sum + value, 0);
+}
+
+/**
+ * @param {Application} application
+ * @param {number} now
+ */
+function deniedItem(application, now) {
+  const { denial, last_denied_ms: denied = now, last_accepted_ms: accepted } = application;
+  const status = badge("bad", "refused");
+  const title = html("div", { class: "title" }, applicationLink(application), status);
+  const details = note(
+    ...(denial ? [userText(denial.message), " · "] : []),
+    `Refused ${duration(Math.max(0, now - denied))} ago · Last accepted call: `,
+    accepted === undefined ? "none" : `${duration(Math.max(0, now - accepted))} ago`,
+  );
+  return html("li", { "data-key": keyOf(application) }, title, details);
+}
+
+/**
+ * @param {UnstableElection} election
+ * @param {number} now
+ */
+function unstableItem({ terms, since_ms, last_term: last }, now) {
+  return item(
+    last,
+    badge("bad", "leaders keep stopping"),
+    `${plural(terms, "short term")} in ${duration(Math.max(0, now - since_ms))} · Read the log of `,
+    userText(last.holder),
+    `, which led for ${duration(last.took_ms)} (${last.outcome})`,
+  );
+}
+
+/**
+ * The items for the unstable elections, and those for the refused applications.
+ * @param {Activity} activity
+ */
+export function problemItems({ unstable_elections, applications, now_ms: now }) {
+  return [
+    unstable_elections.map((election) => unstableItem(election, now)),
+    applications.filter(isDenied).map((application) => deniedItem(application, now)),
+  ];
+}
+
+/** @param {Activity} activity */
+export function silentBanner({ silent_members: silent }) {
+  const text = `These members are silent or too old, so their figures are missing: ${silent.join(", ")}.`;
+  return silent.length > 0 && banner("warning", text);
+}
+
+/** @param {Application[]} applications */
+export function applicationsTable(applications) {
+  if (applications.length === 0) return note("No application has made a call.");
+  return table(applications, keyOf, [
+    { title: "Application", phone: "lead", cell: applicationLink },
+    { title: "State", phone: "status", cell: (it) => isDenied(it) && badge("bad", "refused") },
+    {
+      title: "Recent calls",
+      numeric: true,
+      phone: "labelled",
+      cell: (it) => count(it.recent_calls),
+    },
+    {
+      title: "Busy since",
+      phone: "labelled",
+      cell: ({ busy_since_ms: since }) => since !== undefined && dateAndTime(since),
+    },
+    {
+      title: "Longest wait",
+      numeric: true,
+      phone: "labelled",
+      cell: ({ longest_wait: wait }) => wait && duration(wait.took_ms),
+    },
+    {
+      title: "Longest hold",
+      numeric: true,
+      phone: "labelled",
+      cell: ({ longest_hold: hold }) => hold && duration(hold.took_ms),
+    },
+    {
+      title: "Refusals",
+      numeric: true,
+      phone: "labelled",
+      cell: (it) => refusalCount(it) > 0 && count(refusalCount(it)),
+    },
+    { title: "Clients", phone: "wide", cell: clientList },
+  ]);
+}
+
+/** @param {HTMLElement[]} items */
+export function problemsCard(items) {
+  return items.length > 0 && card("Needs attention", html("ul", { class: "items" }, ...items));
+}
+
+/**
+ * @param {Context} context
+ * @returns {View}
+ */
+export function applicationsView({ api }) {
+  const results = html("div", { class: "stack" }, loading());
+
+  /** @param {AbortSignal} signal */
+  async function refresh(signal) {
+    /** @type {Activity} */
+    const activity = await api.get("v1/activity");
+    if (signal.aborted) return;
+    const periods = note(
+      "Recent calls are those of this hour and the previous one. Waits and holds cover two days.",
+    );
+    render(
+      results,
+      silentBanner(activity),
+      problemsCard(problemItems(activity).flat()),
+      card("Busiest first", applicationsTable(activity.applications), periods),
+    );
+  }
+
+  return {
+    title: "Applications",
+    element: html("div", { class: "stack" }, heading("Applications"), results),
+    feeds: () => [{ refresh, restMs: () => ACTIVITY_REST_MS }],
+  };
+}

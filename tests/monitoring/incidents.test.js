@@ -1,0 +1,48 @@
+// After an incident, the dashboard says what happened. Each answer starts at the overview.
+
+import { after, afterEach, describe, it } from "node:test";
+import { assertAccessible, card, closeTabs, column, follow } from "./support/browser.js";
+import { open, shows, shutDown } from "./support/browser.js";
+import { initCluster } from "./support/cluster.js";
+import { stageIncidents } from "./support/incidents.js";
+
+const [member] = await initCluster(1);
+await member.start();
+await stageIncidents(member);
+
+describe("after an incident, the dashboard shows", () => {
+  afterEach(closeTabs);
+  after(shutDown);
+
+  it("a failing leader, refused applications, and a command's last line", async () => {
+    const page = await open(member, "");
+    const attention = card(page, "Needs attention");
+    await shows(attention, /billing\/leader in prodleaders keep stopping4 short terms.*pod-1/);
+    await shows(attention, /payroll in prodrefused.*wages\/leader/);
+    await shows(attention, /mail in prodrefusedtoken \w+ was revoked/);
+    await shows(attention, /reports\/dump.*<i>disk full/);
+    await assertAccessible(page);
+    await follow(attention, "billing/leader");
+    await shows(column(card(page, "History"), "Held"), /^(\d.* m?s\n?){4}$/);
+  });
+
+  it("why a request was slow, and who held its lock", async () => {
+    const page = await open(member, "");
+    await follow(page, "Applications");
+    await shows(column(card(page, "Busiest first"), "Clients"), /command \d+\.\d+\.\d+/);
+    await assertAccessible(page);
+    await follow(page, "shop");
+    const waits = card(page, "Longest waits");
+    await shows(column(waits, "Waiter"), ["web-2"]);
+    await shows(column(waits, "Held by"), ["<b>web-1"]);
+    await shows(card(page, "Longest holds").getByRole("row").nth(1), /<b>web-1expired/);
+    await assertAccessible(page);
+  });
+
+  it("only its own application to an app", async () => {
+    const token = await member.createToken("shop", "app", "--namespace", "prod");
+    const page = await open(member, "applications", token);
+    await shows(column(card(page, "Busiest first"), "Application"), ["shop in prod"]);
+    await shows(card(page, "Needs attention"), []);
+  });
+});

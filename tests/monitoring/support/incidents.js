@@ -1,0 +1,48 @@
+// Stages incidents of several applications on a secured cluster, with real commands.
+
+/** @import { Member } from "./cluster.js" */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { eventually, newFolder } from "./system.js";
+
+/**
+ * Creates an application's token, and returns a function that runs a command with it.
+ * @param {Member} member
+ * @param {string} name
+ */
+async function application(member, name) {
+  const file = join(newFolder(), "token");
+  writeFileSync(file, await member.createToken(name, "app", "--namespace", "prod"), {
+    mode: 0o600,
+  });
+  return (/** @type {string[]} */ ...args) =>
+    member.cli("--token-file", file, "--namespace", "prod", ...args);
+}
+
+/** @param {Member} member */
+export async function stageIncidents(member) {
+  const shop = await application(member, "shop");
+  await shop("claim", "shop/cart/7", "--holder", "<b>web-1", "--ttl", "3s");
+  await shop("run", "shop/cart/7", "--holder", "web-2", "--", "true");
+
+  const billing = await application(member, "billing");
+  const campaign = ["run", "--standby", "billing/leader", "--holder", "pod-1", "--", "false"];
+  for (let round = 0; round < 4; round++) await assert.rejects(billing(...campaign));
+
+  const payroll = await application(member, "payroll");
+  await assert.rejects(payroll("run", "--standby", "wages/leader", "--", "true"));
+
+  const reports = await application(member, "reports");
+  const night = ["--once-for", "last-night", "--report-messages"];
+  await assert.rejects(
+    reports("run", "reports/dump", ...night, "-c", "echo '<i>disk full' >&2; exit 3"),
+  );
+
+  const mail = await application(member, "mail");
+  /** @type {{tokens: {id: string, principal: string}[]}} */
+  const { tokens } = await member.call("/v1/tokens");
+  const id = tokens.find(({ principal }) => principal === "mail")?.id;
+  await member.call("/v1/tokens", { change: { revoke: { id } } });
+  await eventually(() => assert.rejects(mail("list")));
+}
