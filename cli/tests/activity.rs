@@ -37,6 +37,8 @@ fn report_has_the_last_line_only_on_request_and_only_of_a_failure() {
     assert_eq!(reason("a", &["--report-messages"], script).unwrap(), r"disk \u{1b}[2Jfull");
     assert_eq!(reason("b", &[], script), None);
     assert_eq!(reason("c", &["--report-messages"], "echo first >&2"), None);
+    let limited = ["--report-messages", "--max-time", "1s"];
+    assert_eq!(reason("e", &limited, "echo first >&2; exec sleep 60").unwrap(), "time limit of 1s: first");
     let long = "echo first >&2; head -c 300000 /dev/zero | tr '\\0' x >&2; kill -9 $$";
     assert_eq!(reason("d", &["--report-messages"], long).unwrap(), format!("SIGKILL: {}", "x".repeat(200)));
 }

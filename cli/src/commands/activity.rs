@@ -28,7 +28,7 @@ pub(crate) struct Activity {
     /// The application's name.
     #[arg(value_name = "APPLICATION", value_parser = parse::any_text())]
     name: Option<String>,
-    /// Show only the applications of this namespace [default: all that you may see].
+    /// Show only the applications whose credential has this namespace [default: all that you may see].
     #[arg(short, long, value_parser = parse::namespace())]
     namespace: Option<String>,
     #[command(flatten)]
@@ -48,7 +48,11 @@ pub(crate) fn activity(args: &Activity) -> Result<Exit, Failure> {
         for warning in view::warnings(&report) {
             say(warning);
         }
-        if let Some(name) = args.name.as_ref().filter(|_| report.applications.is_empty()) {
+        if report.applications.is_empty() && args.namespace.is_some() {
+            say(
+                "found no application with a credential of this namespace; omit --namespace to see the others",
+            );
+        } else if let Some(name) = args.name.as_ref().filter(|_| report.applications.is_empty()) {
             say(format!(
                 "found no application {}; `tenure activity` lists those that you may see",
                 quoted(name)

@@ -65,6 +65,21 @@ fn slow_wait_names_the_holder_and_the_hold_has_its_length() {
 }
 
 #[test]
+fn wait_of_a_client_that_leaves_is_kept() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    assert_eq!(guarded.claim(&token, "prod", "billing/a", "slow").status, 200);
+    let mut killed = guarded.session(&token);
+    call(&mut killed, 1, "acquire", acquire("billing/a", "killed", &json!({})));
+    until("it waits", || guarded.get(Some(&token), "/v1/queues").json()["total"] == 1);
+    drop(killed);
+    until("the wait is listed with the holder", || {
+        let wait = &row(&guarded, &token, "billing")["longest_wait"];
+        wait["outcome"] == "disconnected" && wait["previous_holder"] == "slow"
+    });
+}
+
+#[test]
 fn failing_leader_is_unstable_and_is_no_lock() {
     let guarded = Guarded::start();
     let (_, token) = app(&guarded, "billing", json!({}));

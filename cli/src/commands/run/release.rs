@@ -86,9 +86,13 @@ pub(crate) async fn end_job(
     let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
     let starts_cooldown = counts && !args.at_most_once;
     let reason = why.map_or_else(|| reason_of_exit(report), StopReason::summary).map(str::to_owned);
-    let reason = match (reason, message) {
-        (Some(reason), Some(message)) => Some(format!("{reason}: {message}")),
-        (reason, message) => reason.or(message),
+    let reason = match (reason, message, why) {
+        // Without a reason, the library would name the limit itself.
+        (_, Some(message), Some(StopReason::MaxTime(limit))) => {
+            Some(format!("time limit of {limit}: {message}"))
+        }
+        (Some(reason), Some(message), _) => Some(format!("{reason}: {message}")),
+        (reason, message, _) => reason.or(message),
     };
     let shuts_down = report.interrupted || (args.finish_within.is_some() && signals.has_ended);
     let receipt = tokio::select! {

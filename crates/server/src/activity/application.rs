@@ -27,6 +27,8 @@ pub(crate) struct Application {
     /// The owner of the row `other`. `None` for that owner itself.
     pub(super) other: Option<Arc<Application>>,
     pub(super) clients: Mutex<Clients>,
+    /// The time of a denial that waits for a row. It is locked after `row`.
+    pub(super) denial_without_row: Mutex<Option<u64>>,
     /// The calls since the last upkeep.
     pub(super) new_calls: AtomicU64,
     /// The notes that [`super::Grants`] has for it.
@@ -76,7 +78,11 @@ impl Application {
 
     /// Notes a refusal that stops the application's work.
     pub(crate) fn record_denial(&self, now_ms: u64) {
-        self.edit(|figures| figures.last_denied_ms = Some(now_ms));
+        match locked(&self.row).as_deref_mut() {
+            Some(figures) => figures.last_denied_ms = Some(now_ms),
+            // In the row `other`, any accepted call would hide it.
+            None => *locked(&self.denial_without_row) = Some(now_ms),
+        }
     }
 
     /// Counts a wait. `describe` runs without a lock, and only if the wait is to be kept.

@@ -118,7 +118,7 @@ pub struct Episode {
     pub name: String,
     /// The waiter, or the holder.
     pub holder: String,
-    /// A wait ends as `granted`, `gave_up` or `failed`. A hold ends as in the history.
+    /// A wait ends as `granted`, `gave_up`, `disconnected`, `repeated` or `failed`. A hold ends as in the history.
     pub outcome: String,
     /// For a wait: the last other holder of the lease during it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

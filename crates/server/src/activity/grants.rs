@@ -14,7 +14,7 @@ use super::application::{Application, locked};
 
 /// The most notes. A grant beyond this limit is left out of the figures.
 const NOTES_MAX: usize = 100_000;
-/// One application with many leases must leave room for the others.
+/// One application with many locks must leave room for the others.
 const NOTES_OF_ONE_MAX: usize = NOTES_MAX / 10;
 /// The notes that one upkeep checks.
 const CHECKS_MAX: usize = 1_000;
@@ -51,7 +51,7 @@ impl Grants {
     pub(crate) fn note(&self, token: Token, application: Arc<Application>, since: Time, purpose: Purpose) {
         let mut notes = locked(&self.notes);
         if notes.len() < NOTES_MAX
-            && application.noted_grants.load(Relaxed) < NOTES_OF_ONE_MAX
+            && (purpose != Purpose::Lock || application.noted_grants.load(Relaxed) < NOTES_OF_ONE_MAX)
             && let Entry::Vacant(entry) = notes.entry(token)
         {
             application.noted_grants.fetch_add(1, Relaxed);

@@ -52,10 +52,10 @@ struct Entry {
     score: f64,
 }
 
-fn new_row(now_ms: u64) -> Option<Box<Figures>> {
+fn new_row(now_ms: u64) -> Figures {
     let mut figures = Figures { since_ms: now_ms, ..Figures::default() };
     figures.hour(now_ms);
-    Some(Box::new(figures))
+    figures
 }
 
 impl Default for Rows {
@@ -83,7 +83,7 @@ impl Rows {
         let mut row = None;
         if known.rows < ROWS_MAX {
             known.rows += 1;
-            row = new_row(now_ms);
+            row = Some(Box::new(new_row(now_ms)));
         }
         let other = Some(Arc::clone(&self.other));
         let application = Arc::new(Application {
@@ -96,14 +96,14 @@ impl Rows {
         application
     }
 
-    /// Forgets what is old, gives a row to a busy newcomer, and logs an hour that has ended.
+    /// Forgets what is old, gives a row to a busy or denied newcomer, and logs an hour that has ended.
     pub(crate) fn run_upkeep(&self, now_ms: u64) {
         let mut known = locked(&self.known);
         let hour_ms = now_ms - now_ms % HOUR_MS;
         let last_hour_ms = std::mem::replace(&mut known.hour_ms, hour_ms);
         known.entries.retain(|_, entry| entry.age(now_ms));
         known.rows = known.entries.values().filter(|entry| entry.has_row()).count();
-        known.promote_busiest(now_ms);
+        known.promote_one(now_ms);
         drop(known);
         locked(&self.other.clients).run_upkeep(now_ms);
         if let Some(figures) = locked(&self.other.row).as_deref_mut() {
@@ -144,7 +144,8 @@ impl Rows {
         let mut clients_of_others = Vec::new();
         for ((namespace, name), application) in self.all() {
             let own_clients = || locked(&application.clients).report();
-            let is_selected = viewer.selects(namespace.as_deref(), &name);
+            let is_hidden = application.other.is_none() && viewer.own.is_some();
+            let is_selected = viewer.selects(namespace.as_deref(), &name) && !is_hidden;
             let row = locked(&application.row).as_deref().map(|it| is_selected.then(|| it.clone()));
             match row {
                 None if viewer.selects(None, OTHER) => clients::merge(&mut clients_of_others, own_clients()),
@@ -169,20 +170,27 @@ impl Rows {
 }
 
 impl Known {
-    fn promote_busiest(&mut self, now_ms: u64) {
+    fn promote_one(&mut self, now_ms: u64) {
         let by_score = |one: &&Entry, other: &&Entry| one.score.total_cmp(&other.score);
         let (with_row, without): (Vec<_>, Vec<_>) = self.entries.values().partition(|it| it.has_row());
+        let denied = without.iter().copied().find(|it| it.is_denied());
         let Some(busiest) = without.into_iter().max_by(by_score) else { return };
+        let mut newcomer = denied.unwrap_or(busiest);
         if self.rows == ROWS_MAX {
             // A denied application makes no calls, and its alert needs its row.
             let idlest = with_row.into_iter().filter(|it| !it.is_denied()).min_by(by_score);
-            let Some(idlest) = idlest.filter(|it| busiest.score >= BUSY_SCORE.max(2.0 * it.score)) else {
+            let Some(idlest) = idlest else { return };
+            if busiest.score >= BUSY_SCORE.max(2.0 * idlest.score) {
+                newcomer = busiest;
+            } else if denied.is_none() || idlest.score >= BUSY_SCORE {
                 return;
-            };
+            }
             *locked(&idlest.application.row) = None;
             self.rows -= 1;
         }
-        *locked(&busiest.application.row) = new_row(now_ms);
+        let mut row = locked(&newcomer.application.row);
+        let last_denied_ms = locked(&newcomer.application.denial_without_row).take();
+        *row = Some(Box::new(Figures { last_denied_ms, ..new_row(now_ms) }));
         self.rows += 1;
     }
 }
@@ -193,13 +201,18 @@ impl Entry {
     }
 
     fn is_denied(&self) -> bool {
-        locked(&self.application.row).as_ref().is_some_and(|figures| figures.last_denied_ms.is_some())
+        match locked(&self.application.row).as_deref() {
+            Some(figures) => figures.last_denied_ms.is_some(),
+            None => locked(&self.application.denial_without_row).is_some(),
+        }
     }
 
     /// Updates the score, and drops what is old. Returns false if the entry can be forgotten.
     fn age(&mut self, now_ms: u64) -> bool {
         self.score = self.score * DECAY + self.application.new_calls.swap(0, Relaxed) as f64;
         locked(&self.application.clients).run_upkeep(now_ms);
+        locked(&self.application.denial_without_row).take_if(|at_ms| at_ms.abs_diff(now_ms) > HOUR_MS);
+        let is_denied = self.is_denied();
         let is_in_use = Arc::strong_count(&self.application) > 1;
         match locked(&self.application.row).as_deref_mut() {
             Some(figures) => {
@@ -209,7 +222,7 @@ impl Entry {
                 }
                 !figures.hours.is_empty()
             }
-            None => is_in_use || self.score >= IDLE_SCORE,
+            None => is_in_use || is_denied || self.score >= IDLE_SCORE,
         }
     }
 }

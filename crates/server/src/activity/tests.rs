@@ -90,6 +90,9 @@ fn busy_newcomer_replaces_the_idlest_row_but_no_denied_one() {
     call(&newcomer, 2, START_MS);
     activity.rows.run_upkeep(START_MS);
     assert_eq!([has("newcomer"), has("idle"), has("denied")], [true, false, true]);
+    application(&activity, "billing").record_denial(START_MS);
+    activity.rows.run_upkeep(START_MS);
+    assert!(billing(&[&activity], START_MS).refused, "a denial earns a row too");
     assert_eq!(names(&activity).len(), ROWS_MAX + 1);
 }
 
@@ -223,6 +226,8 @@ fn notes_are_limited_for_each_application_and_swept() {
         note(token, "many");
     }
     note(20_000, "billing");
+    let standby = Purpose::Standby { arrived_ms: 0 };
+    activity.grants.note(Token::from_u64(20_001), application(&activity, "many"), Time::ZERO, standby);
     let mut swept = Vec::new();
     for _ in 0..12 {
         activity.grants.sweep(|notes| {
@@ -230,7 +235,7 @@ fn notes_are_limited_for_each_application_and_swept() {
             notes.iter().map(|(token, _)| *token).collect()
         });
     }
-    assert_eq!(swept, (1..=10_000).chain([20_000]).collect::<Vec<_>>());
+    assert_eq!(swept, (1..=10_000).chain([20_000, 20_001]).collect::<Vec<_>>());
     note(30_000, "many");
     assert!(activity.grants.take(Token::from_u64(30_000)).is_some());
 }

@@ -97,12 +97,12 @@ impl Principal {
         self.source != Source::Unasked && matches!(self.role, Role::Operator | Role::Auditor)
     }
 
-    /// False for the roles of people and their tools. Their errors raise no alert.
+    /// False for the roles of people, and for those that hold no lease. Their errors raise no alert.
     pub(super) fn may_be_service(&self) -> bool {
         match self.role {
             Role::Operator => self.namespace.is_some(),
-            Role::Auditor | Role::Backup => false,
-            Role::App | Role::Unit | Role::AppAdmin | Role::Reader => true,
+            Role::Reader | Role::Auditor | Role::Backup => false,
+            Role::App | Role::Unit | Role::AppAdmin => true,
         }
     }
 

@@ -1,9 +1,10 @@
 //! Tells the [activity](crate::activity) about waits and grants, and keeps it in step with the table.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use lease::{Claim, Holder, Key, MARKER_INFIX, Outcome, Table, Time, Ttl};
+use lease::{Claim, Holder, Key, MARKER_INFIX, Outcome, Table, Time, Token, Ttl};
 use replica::Answer;
 
 use super::{CallResult, Service};
@@ -17,6 +18,7 @@ pub(super) struct ObservedAcquire {
     holder: Holder,
     began: Instant,
     purpose: Purpose,
+    has_finished: AtomicBool,
 }
 
 /// A claim whose grants belong to an application's figures.
@@ -35,39 +37,53 @@ impl ObservedAcquire {
             application: caller.application.clone()?,
             holder: claim.holder.clone(),
             began: Instant::now(),
+            has_finished: AtomicBool::new(false),
             purpose: if is_standby { Purpose::Standby { arrived_ms: wall_millis() } } else { Purpose::Lock },
         })
     }
 
-    /// Records the answer. Call it before the client gets that, so that the note precedes the release.
-    pub(super) fn finish(self, service: &Service, key: &Key, answer: &Answer) {
+    /// Records the answer, or `None` if the client has left. Only the first call counts. Call it before
+    /// the client gets the answer, so that the note precedes the release, and without the table's lock.
+    pub(super) fn finish(&self, service: &Service, key: &Key, answer: Option<&Answer>) {
+        if self.has_finished.swap(true, Ordering::Relaxed) {
+            return;
+        }
         let (grant, outcome) = match answer {
-            Answer::Decided { outcome: Outcome::Granted(grant) | Outcome::Extended(grant), at }
-            | Answer::Slot { grant, at, .. } => (Some((grant.token, at.now)), "granted"),
-            Answer::NotGranted { .. } => (None, "gave_up"),
-            // The newer call continues this wait.
-            Answer::Replaced { .. } => return,
+            Some(
+                Answer::Decided { outcome: Outcome::Granted(grant) | Outcome::Extended(grant), at }
+                | Answer::Slot { grant, at, .. },
+            ) => (Some((grant.token, at.now)), "granted"),
+            Some(Answer::NotGranted { .. }) => (None, "gave_up"),
+            Some(Answer::Replaced { .. }) => (None, "repeated"),
+            None => (None, "disconnected"),
             _ => (None, "failed"),
         };
         if self.purpose == Purpose::Lock {
-            self.record_wait(service, key, answer, outcome);
+            let slot = if let Some(Answer::Slot { slot, .. }) = answer { Some(*slot) } else { None };
+            self.record_wait(service, key, slot, grant.map(|(token, _)| token), outcome);
         }
         if let Some((token, since)) = grant {
-            service.access_control.activity.grants.note(token, self.application, since, self.purpose);
+            service.access_control.activity.grants.note(
+                token,
+                Arc::clone(&self.application),
+                since,
+                self.purpose,
+            );
         }
     }
 
-    fn record_wait(&self, service: &Service, key: &Key, answer: &Answer, outcome: &str) {
+    fn record_wait(
+        &self,
+        service: &Service,
+        key: &Key,
+        slot: Option<u32>,
+        own: Option<Token>,
+        outcome: &str,
+    ) {
         let waited = Ttl::from_nanos(self.began.elapsed().as_nanos() as u64);
         let now_ms = wall_millis();
         self.application.record_wait(waited.as_nanos(), now_ms, || {
-            let (lease, own) = match answer {
-                Answer::Slot { slot, grant, .. } => (key.pool_slot(*slot), Some(grant.token)),
-                Answer::Decided { outcome: Outcome::Granted(grant) | Outcome::Extended(grant), .. } => {
-                    (None, Some(grant.token))
-                }
-                _ => (None, None),
-            };
+            let lease = slot.and_then(|slot| key.pool_slot(slot));
             let mut previous = None;
             service.backend.peek(&mut |table, at| {
                 let Some(view) = service.legacy.keys.get(table, lease.as_ref().unwrap_or(key)) else {
@@ -124,7 +140,7 @@ impl Service {
         activity.grants.sweep(|notes| {
             self.map_in_table(notes, |table, now, &(token, since)| {
                 // A follower can learn of a grant before it has applied it.
-                (since < now && table.grant_owner(token).is_none()).then_some(token)
+                (since < now && table.grant(token).is_none()).then_some(token)
             })
         });
         activity.elections.clear_stable(now_ms, |keys| {

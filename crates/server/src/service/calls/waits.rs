@@ -21,6 +21,7 @@ pub(crate) struct PendingWait {
     registration: Registration,
     key: Key,
     what: WaitKind,
+    observed: Option<Arc<ObservedAcquire>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +85,13 @@ impl Service {
             Registration::Begun(self.backend.wait(key.clone(), after, reply))
         };
         Ok((
-            PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Wait { after } },
+            PendingWait {
+                service: Arc::clone(self),
+                registration,
+                key,
+                what: WaitKind::Wait { after },
+                observed: None,
+            },
             timeout,
         ))
     }
@@ -123,12 +130,13 @@ impl Service {
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let standby = is_standby.then(|| Box::new(self.standbys.add(&key)));
-        let observed = ObservedAcquire::new(caller, &claim, is_standby, pool.is_some());
+        let observed = ObservedAcquire::new(caller, &claim, is_standby, pool.is_some()).map(Arc::new);
+        let observer = observed.clone();
         let reply = move |answer| {
             drop(standby);
             let service = service.upgrade();
-            if let (Some(observed), Some(service)) = (observed, &service) {
-                observed.finish(service, &asks, &answer);
+            if let (Some(observer), Some(service)) = (observer, &service) {
+                observer.finish(service, &asks, Some(&answer));
             }
             match (answer, service) {
                 (Answer::NotGranted { at }, Some(service)) => {
@@ -150,7 +158,7 @@ impl Service {
                 reply,
             )),
         };
-        Ok((PendingWait { service: Arc::clone(self), registration, key, what }, timeout))
+        Ok((PendingWait { service: Arc::clone(self), registration, key, what, observed }, timeout))
     }
 
     /// Builds an error from this member's view of a lease.
@@ -188,6 +196,9 @@ impl PendingWait {
     pub(crate) fn leave(&self) {
         let how = if self.is_acquire() { EndReason::Disconnected } else { EndReason::Cancelled };
         self.registration.end(&*self.service.backend, how);
+        if let Some(observed) = &self.observed {
+            observed.finish(&self.service, &self.key, None);
+        }
     }
 
     /// Cancels the call at its timeout. For a wait, returns the error to send.
