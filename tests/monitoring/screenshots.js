@@ -66,7 +66,7 @@ const load = member.cli(
 );
 await Promise.all([changeHolders(), sleep(LOAD_MS)]);
 const page = await open(member, "");
-await shows(card(page, "Applications"), /anyone/);
+await shows(card(page, "Applications"), /admin/);
 await shows(card(page, "Recently lost"), /db\/orders/);
 await shows(card(page, "Needs attention"), /overdue/);
 await save(page, "overview");

@@ -1,21 +1,17 @@
 //! The handle through which an application's connections record what they do.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use api::wire::Code;
 
 use super::clients::{ClientUse, Clients};
 use super::figures::{CallKind, Episode, Figures, Refusal, SLOW_WAIT_MS, is_among, keep_longest};
+use super::mutex::locked;
 use super::viewer::audience;
 
 /// The most bytes of a refusal's message that are kept.
 const MESSAGE_BYTES_MAX: usize = 1_024;
-
-/// No update of the activity can panic halfway, so poisoning is harmless.
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// One credential name at one member.
 #[derive(Debug, Default)]

@@ -12,8 +12,8 @@ use lease::Key;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::application::locked;
 use super::figures::{Episode, HOUR_MS};
+use super::mutex::locked;
 
 /// This many rounds make an election unstable.
 const UNSTABLE_ROUNDS: u64 = 4;

@@ -10,7 +10,8 @@ use std::time::Instant;
 
 use lease::{Time, Token};
 
-use super::application::{Application, locked};
+use super::application::Application;
+use super::mutex::locked;
 
 /// The most notes. A grant beyond this limit is left out of the figures.
 const NOTES_MAX: usize = 100_000;

@@ -17,6 +17,7 @@ mod clients;
 mod elections;
 mod figures;
 mod grants;
+mod mutex;
 mod report;
 mod rows;
 #[cfg(test)]
@@ -28,7 +29,6 @@ use std::sync::Mutex;
 use lease::{EndReason, Event, EventKind};
 
 pub(crate) use application::Application;
-use application::locked;
 pub(crate) use clients::ClientUse;
 pub use clients::ClientVersion;
 use elections::Elections;
@@ -37,6 +37,7 @@ pub(crate) use figures::{BOUNDS_MS, CallKind};
 pub use figures::{Calls, Durations, Episode, Figures, Hour, Refusal};
 use grants::Grants;
 pub(crate) use grants::Purpose;
+use mutex::locked;
 pub use report::{ActivityReport, ApplicationActivity};
 use rows::Rows;
 pub(crate) use viewer::Viewer;

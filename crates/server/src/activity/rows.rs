@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
-use super::application::{Application, locked};
+use super::application::Application;
 use super::clients;
 use super::figures::{Episode, Figures, HOUR_MS, SLOW_WAIT_MS};
+use super::mutex::locked;
 use super::report::ApplicationActivity;
 use super::viewer::Viewer;
 
