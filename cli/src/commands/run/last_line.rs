@@ -78,7 +78,7 @@ fn copy(mut pipe: PipeReader, stderr: &File, last: &watch::Sender<Vec<u8>>) {
     }
 }
 
-/// Waits for a stderr that another process has made non-blocking. Ignores one that is closed.
+/// Writes all bytes, even if stderr is non-blocking. If stderr is closed, the bytes are dropped.
 fn write_all(mut stderr: &File, mut bytes: &[u8]) {
     while !bytes.is_empty() {
         match stderr.write(bytes) {
