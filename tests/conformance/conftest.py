@@ -4,6 +4,7 @@ import contextlib
 from collections.abc import Iterator
 
 import pytest
+from rig.overlap import Loop
 
 from .capabilities.trial import TESTS as ROWS
 from .drivers import DRIVERS, EMPTY, JDK_25, SYNC_PATHS, Driver
@@ -68,6 +69,9 @@ def figures(driver: Driver, capsys: pytest.CaptureFixture[str]) -> Iterator[list
 
 
 @pytest.fixture(scope="module")
-def servers() -> Iterator[Servers]:
+def servers(loop: Loop) -> Iterator[Servers]:
     with contextlib.ExitStack() as stack:
-        yield Servers(stack)
+        servers = Servers(stack)
+        loop.run(servers.secured.keep_connections())
+        yield servers
+        loop.run(servers.secured.close())

@@ -14,8 +14,10 @@ from rig import Tenure, eventually, run_tenure
 from .client import LONG_TTL_MS, success
 from .fake.table import DONE, Json
 
-#: Each request can cost a TLS handshake. Faster polls of many tests would starve a debug build.
+#: Faster polls of many tests would starve a debug build.
 POLL_SECONDS = 0.1
+#: Far below the five minutes for which a member keeps an authenticated connection.
+KEEP_ALIVE_SECONDS = 60
 
 
 class Api:
@@ -27,19 +29,32 @@ class Api:
         self.endpoint = url.removeprefix("http://")
         self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self._headers = {}
+        #: Without a pool, each request has a new connection.
+        self._pool: aiohttp.TCPConnector | None = None
         if tenure and tenure.is_secure:
             self._tls.load_verify_locations(tenure.ca)
             self._headers["Authorization"] = f"Bearer {tenure.token_file.read_text().strip()}"
+
+    async def keep_connections(self) -> None:
+        """Reuses connections until `close`. A handshake for each poll would fill the
+        queue of a busy member, which then drops the oldest handshakes, also those of the clients."""
+        self._pool = aiohttp.TCPConnector(limit=0, keepalive_timeout=KEEP_ALIVE_SECONDS)
+
+    async def close(self) -> None:
+        if self._pool:
+            await self._pool.close()
 
     @contextlib.asynccontextmanager
     async def request(
         self, path: str, body: Json | None = None, headers: dict[str, str] | None = None
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """A GET, or a POST of `body`. It has a new connection, because servers close idle ones."""
+        """A GET, or a POST of `body`."""
         method = "POST" if body else "GET"
         url = f"{self._url}/v1/{path}"
         async with (
-            aiohttp.ClientSession(headers=self._headers) as http,
+            aiohttp.ClientSession(
+                headers=self._headers, connector=self._pool, connector_owner=self._pool is None
+            ) as http,
             http.request(method, url, json=body, headers=headers, ssl=self._tls) as response,
         ):
             yield response

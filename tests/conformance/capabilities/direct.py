@@ -5,7 +5,7 @@ import asyncio
 
 from rig import Relay, eventually
 
-from ..client import DIRECT_TTL_MS, Request
+from ..client import DIRECT_TTL_MS, Request, success
 from ..fake.table import Json
 from ..servers import POLL_SECONDS, Server
 from .environment import new_token, with_token
@@ -128,8 +128,13 @@ async def close_after_the_grant(trial: Trial, fields: Json, lease: str) -> None:
     relay = trial.new_relay()
     await relay.route(trial.home.address)
     client = await trial.new_client(relay.address, TENURE_HOLDER="a")
-    await ask_until_granted(client, relay, fields)
-    await client.do("close")
+    call = await ask_until_granted(client, relay, fields)
+    # A slow client could otherwise get the grant before it reads the close.
+    relay.stall()
+    closed = client.ask("close")
+    assert "error" in await call.response
+    relay.resume()
+    success(await closed.response)
     assert not await trial.home.held(lease)
 
 

@@ -38,6 +38,9 @@ async def environment_names_the_cluster_the_token_and_the_namespace(trial: Trial
     client = await trial.new_client(unreachable, trial.secured.endpoint, **variables)
     guard = await client.take()
     assert (await trial.secured.held(trial.name, "prod"))["token"] == guard.token
+    [row] = (await trial.secured.ask(f"activity?application={trial.name}"))["applications"]
+    [agent] = row["clients"]
+    assert trial.name.startswith(agent["language"]) and agent.get("version"), agent
     outside = client.ask("lead", name=f"outside-{trial.name}")
     assert refusal(await outside.response) == "forbidden"
     assert await client.health(outside) == (False, False)

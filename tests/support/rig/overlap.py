@@ -11,6 +11,7 @@ so they attach their logs to the exception, with `reporting`.
 import asyncio
 import contextlib
 import inspect
+import os
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator
@@ -22,6 +23,7 @@ import pytest
 Result = TypeVar("Result")
 Function = TypeVar("Function", bound=Callable[..., Any])
 THREADS_MAX = 64
+LOOP_NICENESS = -10
 
 
 def overlap(cases_max: int = sys.maxsize) -> Callable[[Function], Function]:
@@ -54,10 +56,18 @@ class Loop:
     def __init__(self, stack: contextlib.ExitStack) -> None:
         self._loop = stack.enter_context(asyncio.Runner()).get_loop()
         self._loop.set_default_executor(ThreadPoolExecutor(THREADS_MAX))
-        thread = threading.Thread(target=self._loop.run_forever)
+        thread = threading.Thread(target=self._run_forever)
         thread.start()
         stack.callback(thread.join)
         stack.callback(self._loop.call_soon_threadsafe, self._loop.stop)
+
+    def _run_forever(self) -> None:
+        # This thread relays bytes and keeps time for all cases. With the priority of one of their
+        # processes, it stalls for seconds on a busy machine. Its children get the usual priority.
+        with contextlib.suppress(PermissionError):
+            os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), LOOP_NICENESS)
+        self._loop.run_forever()
 
     def run(self, work: Coroutine[Any, Any, Result]) -> Result:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
