@@ -9,6 +9,8 @@ use std::time::Duration;
 use api::calls::{Call, Reply};
 use clap::Args;
 use input::access::{AccessFile, read_ca};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
 use tenure_client::{
     Bearer, ClusterBinding, ConnectionEvent, Endpoint, OnForeign, OnLink, Options, Session, Unavailable,
     Unknown,
@@ -151,6 +153,26 @@ impl ClusterArgs {
     /// Downloads a whole report from the first member that responds.
     pub(crate) async fn download(&self, path: &str) -> Result<Vec<u8>, Failure> {
         ClusterArgs::read_all(self.fetch(path).await?).await
+    }
+
+    /// Gets a JSON response. The query has those `fields` that have a value.
+    pub(crate) fn get<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        fields: &[(&str, Option<&String>)],
+    ) -> Result<T, Failure> {
+        let mut query = Vec::new();
+        for (field, value) in fields {
+            if let Some(value) = value {
+                query.push(format!("{field}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
+            }
+        }
+        let body = runtime()?.block_on(self.download(&format!("{path}?{}", query.join("&"))))?;
+        serde_json::from_slice(&body).map_err(|error| {
+            Failure::unavailable(format!(
+                "the response to {path} is not Tenure's ({error}); check --endpoints"
+            ))
+        })
     }
 
     /// Sends a POST request that is safe to repeat, and returns the response.

@@ -20,6 +20,24 @@ fn failing_leader_and_long_hold_are_shown() {
     let holds = details.split_once("Longest holds").unwrap().1;
     assert!(holds.contains("app/lock  <b>pod-2  released"), "{details}");
     assert_eq!(node.done(&["activity", "no body&"]), "");
+    let history: Value = serde_json::from_str(&node.done(&["history", "app/lock", "--json"])).unwrap();
+    assert!(history["ends"][0]["held_ms"].is_u64(), "{history}");
+}
+
+#[test]
+fn marker_is_no_lock_but_a_lock_may_be_named_like_one() {
+    let node = Server::start();
+    let holds = || {
+        let report: Value = serde_json::from_str(&node.done(&["activity", "--json"])).unwrap();
+        let buckets = report["applications"][0]["holds"]["buckets"].as_array().unwrap();
+        buckets.iter().map(|count| count.as_u64().unwrap()).sum::<u64>()
+    };
+    node.done(&["run", "deploy/for/production", "--", "true"]);
+    assert_eq!(holds(), 1);
+    node.done(&["run", "--once-for", "monday", "job", "--", "true"]);
+    let before = holds();
+    node.done(&["run", "--once-for", "tuesday", "job", "--", "true"]);
+    assert_eq!(holds(), before + 1);
 }
 
 #[test]
@@ -56,6 +74,19 @@ fn blocked_stderr_does_not_delay_the_end_of_a_command() {
     run.kill().unwrap();
     run.wait().unwrap();
     assert!(outcome.is_ok());
+}
+
+#[test]
+fn slow_wait_outlasts_its_member_in_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(folder.path(), &[]);
+    cluster.leader();
+    cluster.done_at(cluster.member(1), &["claim", "lock", "--holder", "slow", "--ttl", "5s"]);
+    cluster.done_at(cluster.member(1), &["acquire", "lock", "--holder", "patient"]);
+    cluster.stop(1);
+    let log = cluster.log(1);
+    let line = log.lines().find(|line| line.contains("longest wait of the hour")).expect(&log);
+    assert!(line.contains("patient") && line.contains("slow"), "{line}");
 }
 
 #[test]

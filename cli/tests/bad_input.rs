@@ -420,7 +420,7 @@ fn help_names_the_output_columns() {
     for (subcommand, columns) in [
         ("get", &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"][..]),
         ("list", &["NAMESPACE", "NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"]),
-        ("history", &["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED"]),
+        ("history", &["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED", "HELD"]),
         ("watch", &["REVISION", "NAME", "EVENT", "TOKEN", "DETAIL"]),
     ] {
         let help = String::from_utf8(tenure(&[subcommand, "--help"]).stdout).expect("UTF-8");

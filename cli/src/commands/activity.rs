@@ -3,10 +3,9 @@
 mod view;
 
 use clap::Args;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use server::ActivityReport;
 
-use crate::connect::{AdminArgs, runtime};
+use crate::connect::AdminArgs;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, Table, json_line, plain, say, write_out};
 use crate::parse;
@@ -36,7 +35,9 @@ pub(crate) struct Activity {
 }
 
 pub(crate) fn activity(args: &Activity) -> Result<Exit, Failure> {
-    let report = fetch(args)?;
+    let fields = [("namespace", args.namespace.as_ref()), ("application", args.name.as_ref())];
+    let report = args.admin.cluster.get("/v1/activity", &fields);
+    let report: ActivityReport = report.map_err(|failure| failure.of_new_command("`tenure activity`"))?;
     let text = match (args.admin.json.format(), &args.name) {
         (Format::Json, _) => json_line(&report)?,
         (_, Some(_)) => report.applications.iter().map(view::details).collect::<Vec<_>>().join("\n"),
@@ -60,19 +61,4 @@ pub(crate) fn activity(args: &Activity) -> Result<Exit, Failure> {
         }
     }
     Ok(Exit::Done)
-}
-
-fn fetch(args: &Activity) -> Result<ActivityReport, Failure> {
-    let mut query = Vec::new();
-    for (field, value) in [("namespace", &args.namespace), ("application", &args.name)] {
-        if let Some(value) = value {
-            query.push(format!("{field}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
-        }
-    }
-    let path = format!("/v1/activity?{}", query.join("&"));
-    let body = runtime()?.block_on(args.admin.cluster.download(&path));
-    let body = body.map_err(|failure| failure.of_new_command("`tenure activity`"))?;
-    serde_json::from_slice(&body).map_err(|error| {
-        Failure::unavailable(format!("the response is not an activity report ({error}); check --endpoints"))
-    })
 }

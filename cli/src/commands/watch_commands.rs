@@ -3,10 +3,11 @@
 use api::calls::{Call, Reply};
 use api::wire::{Event, What};
 use clap::Args;
+use server::{HistoryEntry, HistoryPage};
 
 use crate::connect::{NamespaceArgs, unexpected_reply};
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::{Format, JsonFlag, PipeState, format_millis, print, print_line, say};
+use crate::output::{Format, JsonFlag, PipeState, cell, format_millis, print, print_line, say};
 use crate::parse;
 use crate::signals::run_interruptible;
 
@@ -41,8 +42,8 @@ pub(crate) struct Watch {
 ///
 /// Columns: NAME; TOKEN; HOLDER; WHY (expired, unconfirmed, released, transferred, revoked or
 /// restored); REASON (given with a revoke, or a dash); AGO (by the lease clock, which pauses while
-/// no lease is held); REMAINED (the time that the grant had left when it was last extended). Piped
-/// output is tab-separated, without a header.
+/// no lease is held); REMAINED (the time that the grant had left when it was last extended); HELD
+/// (how long it lasted). Piped output is tab-separated, without a header and without HELD.
 #[derive(Debug, Args)]
 pub(crate) struct History {
     /// Show only this lease.
@@ -140,33 +141,34 @@ fn describe_end(end: &api::wire::End) -> String {
 }
 
 pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
-    let call = api::wire::History {
-        namespace: args.cluster.namespace.clone(),
-        name: args.name.clone(),
-        limit: Some(args.limit),
+    // Only the response over HTTP has the lengths of the holds.
+    let limit = args.limit.to_string();
+    let fields =
+        [("namespace", Some(&args.cluster.namespace)), ("name", args.name.as_ref()), ("limit", Some(&limit))];
+    let page: HistoryPage = args.cluster.get("/v1/history", &fields)?;
+    let format = args.json.format();
+    let row = |entry: &HistoryEntry| {
+        let end = &entry.end.end;
+        let mut row = vec![
+            entry.end.name.clone(),
+            end.token.to_string(),
+            end.holder.clone(),
+            end.why.clone(),
+            cell(end.reason.as_ref().filter(|reason| !reason.is_empty())),
+            // It uses the lease clock, which pauses while no lease is held.
+            format_millis(end.ago_ms),
+            // The suffix distinguishes this duration from the previous column.
+            format!("{} left", format_millis(end.remained_ms)),
+        ];
+        // Released scripts may read the last column as the rest of the line.
+        if format == Format::Table {
+            row.push(cell(entry.held_ms.map(format_millis)));
+        }
+        row
     };
-    let Reply::Ends(ends) = args.cluster.call(Call::History(call))? else { return Err(unexpected_reply()) };
-    let rows: Vec<Vec<String>> = ends
-        .ends
-        .iter()
-        .map(|of| {
-            let end = &of.end;
-            let reason = end.reason.clone().filter(|reason| !reason.is_empty());
-            vec![
-                of.name.clone(),
-                end.token.to_string(),
-                end.holder.clone(),
-                end.why.clone(),
-                reason.unwrap_or_else(|| "-".to_owned()),
-                format_millis(end.ago_ms),
-                // The suffix distinguishes this duration from the previous column.
-                format!("{} left", format_millis(end.remained_ms)),
-            ]
-        })
-        .collect();
-    // AGO uses the lease clock, which pauses while no lease is held.
-    let titles = ["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED"];
-    print(args.json.format(), &titles, &rows, &ends)?;
+    let rows: Vec<_> = page.ends.iter().map(row).collect();
+    let titles = ["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED", "HELD"];
+    print(format, &titles, &rows, &page)?;
     Ok(Exit::Done)
 }
 

@@ -139,6 +139,11 @@ impl Jobs {
         self.0.get(namespace)?.get(name)
     }
 
+    /// Whether the lease `name` is a marker of one of these jobs.
+    pub fn has_marker(&self, namespace: &Namespace, name: &str) -> bool {
+        name.match_indices(crate::MARKER_INFIX).any(|(at, _)| self.get(namespace, &name[..at]).is_some())
+    }
+
     /// All jobs, in key order.
     pub fn iter(&self) -> impl Iterator<Item = (&Namespace, &Name, &Job)> {
         self.0.iter().flat_map(|(space, jobs)| jobs.iter().map(move |(name, job)| (space, name, &**job)))

@@ -208,3 +208,17 @@ pub enum EndReason {
     /// The cluster was restored from a backup.
     Restored,
 }
+
+impl EndReason {
+    /// Its name in responses, logs and metrics.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            EndReason::Expired => "expired",
+            EndReason::Unconfirmed => "unconfirmed",
+            EndReason::Released => "released",
+            EndReason::Transferred => "transferred",
+            EndReason::Revoked(_) => "revoked",
+            EndReason::Restored => "restored",
+        }
+    }
+}

@@ -89,7 +89,7 @@ pub use lifecycle::process::{serve, serve_with};
 pub use lifecycle::run::Server;
 pub use os::git_ignore::{ignore_in_git, is_own_git_ignore};
 pub use protocols::listener::listen::LISTEN_BACKLOG;
-pub use protocols::openapi_json;
+pub use protocols::{HistoryEntry, HistoryPage, openapi_json};
 pub use replica::{Backup, BackupError, RestoreSummary};
 pub use schedule::Schedule;
 pub use setup::existing::ExistingMember;

@@ -90,7 +90,6 @@ fn failing_leader_is_unstable_and_is_no_lock() {
     for _ in 0..4 {
         assert_eq!(unstable(&token), json!([]));
         hold_and_release(&guarded, &mut session, "billing/leader", &json!({"standby": true}));
-        hold_and_release(&guarded, &mut session, "billing/job/for/today", &json!({}));
     }
     let election = &unstable(&token)[0];
     assert_eq!((&election["terms"], &election["last_term"]["holder"]), (&json!(4), &json!("pod-1")));
@@ -113,6 +112,8 @@ fn revoked_token_and_wrong_prefix_refuse_an_application() {
     until("the token is refused", || guarded.get(Some(&revoked), "/v1/whoami").status == 401);
     assert_eq!(guarded.claim(&renamed, "prod", "wages/leader", "pod-1").status, 403);
     assert_eq!(guarded.get(Some(&curious), "/v1/status").status, 403);
+    let (_, reader) = guarded.token("viewer", "reader", &json!({"namespace": "prod"}));
+    assert_eq!(guarded.claim(&reader, "prod", "viewer/leader", "pod-1").status, 403);
 
     let state = |name| {
         let row = row(&guarded, &guarded.admin, name);
@@ -121,6 +122,7 @@ fn revoked_token_and_wrong_prefix_refuse_an_application() {
     assert_eq!(state("billing"), (true, format!("token {id} was revoked")));
     assert!(matches!(state("payroll"), (true, message) if message.contains("wages/leader")));
     assert!(!state("curious").0, "a service does not need the status");
+    assert!(!state("viewer").0, "a reader has no work that stops");
     assert_eq!(metrics(&guarded).matches("tenure_application_denial_age_seconds{").count(), 2);
 }
 

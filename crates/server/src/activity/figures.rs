@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use lease::{End, EndReason, Key};
+use lease::{End, Key};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -267,21 +267,13 @@ impl Durations {
 
 impl Episode {
     pub(super) fn of_hold(key: &Key, end: &End, took_ms: u64, at_ms: u64) -> Episode {
-        let outcome = match end.why {
-            EndReason::Expired => "expired",
-            EndReason::Unconfirmed => "unconfirmed",
-            EndReason::Released => "released",
-            EndReason::Transferred => "transferred",
-            EndReason::Revoked(_) => "revoked",
-            EndReason::Restored => "restored",
-        };
         Episode {
             at_ms,
             took_ms,
             namespace: key.namespace.as_str().to_owned(),
             name: key.name.as_str().to_owned(),
             holder: end.holder.as_str().to_owned(),
-            outcome: outcome.to_owned(),
+            outcome: end.why.as_str().to_owned(),
             previous_holder: None,
         }
     }

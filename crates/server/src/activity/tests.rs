@@ -97,6 +97,16 @@ fn busy_newcomer_replaces_the_idlest_row_but_no_denied_one() {
 }
 
 #[test]
+fn credential_named_other_shares_that_row() {
+    let activity = Activity::default();
+    call(&activity.rows.of(None, "other".into(), START_MS), 1, START_MS);
+    for number in 0..=ROWS_MAX {
+        call(&application(&activity, &format!("app{number}")), 1, START_MS);
+    }
+    assert_eq!(names(&activity).iter().filter(|name| *name == "other").count(), 1);
+}
+
+#[test]
 fn row_without_a_connection_ends_after_two_days() {
     let activity = Activity::default();
     call(&application(&activity, "gone"), 1, START_MS);

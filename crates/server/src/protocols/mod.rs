@@ -24,6 +24,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 
+pub use http::history::{HistoryEntry, HistoryPage};
 pub use http::openapi::openapi_json;
 pub(crate) use session::{GoAway, Registry, SessionTimeouts};
 

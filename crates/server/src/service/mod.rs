@@ -340,7 +340,8 @@ impl Service {
     ) {
         match prepared {
             Ok((request, draft)) => {
-                let responder = TimedResponder::new(self, caller, request.action, Instant::now(), responder);
+                let observed = observation::ObservedClaim::of(self, caller, &request);
+                let responder = TimedResponder::new(self, observed, Instant::now(), responder);
                 self.send_proposal(self.proposal(draft, caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use lease::{Claim, Holder, Key, MARKER_INFIX, Outcome, Table, Time, Token, Ttl};
+use lease::{Claim, Holder, Key, MARKER_INFIX, Namespace, Outcome, Table, Time, Token, Ttl};
 use replica::Answer;
 
-use super::{CallResult, Service};
+use super::{CallResult, LeaseAction, LeaseRequest, Service};
 use crate::activity::{Activity, Application, Episode, Purpose};
 use crate::identity::Caller;
 use crate::os::clock::wall_millis;
@@ -29,8 +29,15 @@ pub(super) struct ObservedClaim {
 
 impl ObservedAcquire {
     /// Returns `None` for a marker, and for a standby of a pool. Their long waits are normal.
-    pub(super) fn new(caller: &Caller, claim: &Claim, is_standby: bool, is_pool: bool) -> Option<Self> {
-        if (is_standby && is_pool) || claim.key.name.as_str().contains(MARKER_INFIX) {
+    pub(super) fn new(
+        service: &Service,
+        caller: &Caller,
+        claim: &Claim,
+        is_standby: bool,
+        is_pool: bool,
+    ) -> Option<Self> {
+        let Key { namespace, name } = &claim.key;
+        if (is_standby && is_pool) || service.is_marker(namespace.as_str(), name.as_str()) {
             return None;
         }
         Some(ObservedAcquire {
@@ -107,6 +114,15 @@ impl ObservedAcquire {
 }
 
 impl ObservedClaim {
+    /// Returns `None` for any other action, and for a marker.
+    pub(super) fn of(service: &Service, caller: &Caller, request: &LeaseRequest) -> Option<ObservedClaim> {
+        let is_claim = matches!(request.action, LeaseAction::Claim);
+        if !is_claim || service.is_marker(&request.namespace, &request.name) {
+            return None;
+        }
+        ObservedClaim::new(service, caller)
+    }
+
     pub(super) fn new(service: &Service, caller: &Caller) -> Option<ObservedClaim> {
         let application = caller.application.clone()?;
         Some(ObservedClaim { activity: Arc::clone(&service.access_control.activity), application })
@@ -115,9 +131,8 @@ impl ObservedClaim {
     pub(super) fn finish(self, result: &CallResult) {
         let (grants, at) = match result {
             CallResult::Answered {
-                request,
-                answer: Answer::Decided { outcome: Outcome::Granted(grant), at },
-            } if !request.name.contains(MARKER_INFIX) => (std::slice::from_ref(grant), at),
+                answer: Answer::Decided { outcome: Outcome::Granted(grant), at }, ..
+            } => (std::slice::from_ref(grant), at),
             CallResult::ClaimedAll {
                 answer: Answer::Decided { outcome: Outcome::GrantedAll(all), at },
                 ..
@@ -131,6 +146,18 @@ impl ObservedClaim {
 }
 
 impl Service {
+    /// A lock may be named like a marker, as in `deploy/for/production`. The marker of a job's first
+    /// run counts as a lock too, because the job has no record yet.
+    fn is_marker(&self, namespace: &str, name: &str) -> bool {
+        let mut is_marker = false;
+        if name.contains(MARKER_INFIX)
+            && let Ok(namespace) = Namespace::parse(namespace)
+        {
+            self.backend.peek(&mut |table, _| is_marker = table.jobs().has_marker(&namespace, name));
+        }
+        is_marker
+    }
+
     pub(super) fn maintain_activity(&self) {
         let (activity, now_ms) = (&self.access_control.activity, wall_millis());
         if !activity.is_upkeep_due(now_ms) {

@@ -22,7 +22,7 @@ use tokio::sync::oneshot;
 
 use super::observation::ObservedClaim;
 use super::{CallResult, LeaseAction, Service};
-use crate::identity::{AuditOutcome, CallPermit, Caller};
+use crate::identity::{AuditOutcome, CallPermit};
 use crate::metrics::RequestMetrics;
 
 /// The receiver of one call's result.
@@ -68,15 +68,8 @@ pub(super) struct TimedResponder<R> {
 }
 
 impl<R> TimedResponder<R> {
-    pub(super) fn new(
-        service: &Service,
-        caller: &Caller,
-        action: LeaseAction,
-        began: Instant,
-        inner: R,
-    ) -> Self {
-        let claim = matches!(action, LeaseAction::Claim).then(|| ObservedClaim::new(service, caller));
-        let claim = claim.flatten().map(Box::new);
+    pub(super) fn new(service: &Service, claim: Option<ObservedClaim>, began: Instant, inner: R) -> Self {
+        let claim = claim.map(Box::new);
         TimedResponder { metrics: Arc::clone(&service.requests), began, claim, inner }
     }
 }

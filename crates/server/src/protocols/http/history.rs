@@ -4,7 +4,7 @@ use api::calls::{Call, Reply};
 use api::wire::{EndOf, Ends, ErrorBody, History};
 use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::respond::read_query;
@@ -13,23 +13,23 @@ use crate::protocols::reply::{Json, problem, reply};
 use crate::service::CallResult;
 
 /// The response to a history request.
-#[derive(Serialize, ToSchema)]
-struct HistoryPage {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct HistoryPage {
     /// The ended grants, newest first.
-    ends: Vec<HistoryEntry>,
+    pub ends: Vec<HistoryEntry>,
     /// The revision of this read.
-    revision: String,
+    pub revision: String,
 }
 
 /// An ended grant, its lease and its length.
-#[derive(Serialize, ToSchema)]
-struct HistoryEntry {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct HistoryEntry {
     /// The lease, and how its grant ended.
     #[serde(flatten)]
-    end: EndOf,
+    pub end: EndOf,
     /// How long the grant lasted. Absent if this member has read the end from a snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
-    held_ms: Option<u64>,
+    pub held_ms: Option<u64>,
 }
 
 /// List how grants ended, newest first.

@@ -10,7 +10,7 @@ pub(super) mod fallbacks;
 pub(crate) mod health;
 mod heartbeat;
 mod hello;
-mod history;
+pub(super) mod history;
 mod inspect;
 mod introspection;
 mod invitations;

@@ -9,8 +9,9 @@ use lease::{CLAIM_NAMES_MAX, Claim, Key, Outcome, Quoted, Ttl};
 use replica::{Answer, Proposal};
 
 use crate::identity::{Caller, Operation, PendingAuditEntry};
+use crate::service::observation::ObservedClaim;
 use crate::service::responder::{TimedResponder, audit_outcome};
-use crate::service::{CallResult, LeaseAction, Responder, Service, parse, prepare, rights};
+use crate::service::{CallResult, Responder, Service, parse, prepare, rights};
 
 impl Service {
     pub(in crate::service) fn claim_all(&self, caller: &Caller, claim: ClaimAll, responder: impl Responder) {
@@ -22,7 +23,8 @@ impl Service {
             Ok(prepared) => prepared,
             Err(problem) => return responder.reject(problem),
         };
-        let responder = TimedResponder::new(self, caller, LeaseAction::Claim, Instant::now(), responder);
+        let responder =
+            TimedResponder::new(self, ObservedClaim::new(self, caller), Instant::now(), responder);
         let ClaimAll { namespace, names, .. } = claim;
         let reply =
             Box::new(move |answer| responder.respond(CallResult::ClaimedAll { namespace, names, answer }));

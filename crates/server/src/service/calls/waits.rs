@@ -130,7 +130,7 @@ impl Service {
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let standby = is_standby.then(|| Box::new(self.standbys.add(&key)));
-        let observed = ObservedAcquire::new(caller, &claim, is_standby, pool.is_some()).map(Arc::new);
+        let observed = ObservedAcquire::new(self, caller, &claim, is_standby, pool.is_some()).map(Arc::new);
         let observer = observed.clone();
         let reply = move |answer| {
             drop(standby);

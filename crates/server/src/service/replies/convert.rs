@@ -162,18 +162,14 @@ pub(in crate::service) fn pin_of((entity, why): (lease::Entity, lease::Reason)) 
 }
 
 pub(in crate::service) fn end_of(end: lease::End, at: Reading) -> End {
-    let (why, reason) = match end.why {
-        EndReason::Expired => ("expired", None),
-        EndReason::Unconfirmed => ("unconfirmed", None),
-        EndReason::Released => ("released", None),
-        EndReason::Transferred => ("transferred", None),
-        EndReason::Revoked(reason) => ("revoked", Some(reason.as_str().to_owned())),
-        EndReason::Restored => ("restored", None),
+    let reason = match &end.why {
+        EndReason::Revoked(reason) => Some(reason.as_str().to_owned()),
+        _ => None,
     };
     End {
         token: end.token.as_u64(),
         holder: end.holder.as_str().to_owned(),
-        why: why.to_owned(),
+        why: end.why.as_str().to_owned(),
         reason,
         ago_ms: end.at.until(at.now).as_millis(),
         remained_ms: end.remained.as_millis(),

@@ -104,8 +104,7 @@ fn has_state(record: Record<'_>, state: State, now: Time) -> bool {
 fn is_marker(record: Record<'_>, jobs: &Jobs) -> bool {
     let StoredTexts { namespace, name, .. } = record.texts();
     name.contains(MARKER_INFIX)
-        && (record.cooldown_cause() == Some(&EndReason::Released)
-            || name.match_indices(MARKER_INFIX).any(|(at, _)| jobs.get(namespace, &name[..at]).is_some()))
+        && (record.cooldown_cause() == Some(&EndReason::Released) || jobs.has_marker(namespace, name))
 }
 
 fn contains(buffer: &mut String, text: &str, lowercase_needle: &str) -> bool {
