@@ -11,7 +11,7 @@ import socket
 import time
 from pathlib import Path
 
-from rig import TENURE_BIN, Member, Process, new_folder, reserve_address
+from rig import TENURE_BIN, Member, Process, new_folder, reserve_address, until
 from rig.managed import Managed
 from rig.names import Names
 
@@ -55,6 +55,8 @@ class NamedCluster(Managed):
         self._names = None if has_balancer else Names(stack)
         self._records: dict[str, list[str]] = {}
         self._published_at = 0.0
+        #: When a member last started or left.
+        self.changed_at = 0.0
         #: Precedes each command that uses the cluster.
         self.launcher = self._names.launcher if self._names else []
         self._command = [*self.launcher, TENURE_BIN]
@@ -79,7 +81,18 @@ class NamedCluster(Managed):
             self._stack.enter_context(socket.create_server((_ip(old.number), self._port)))
         self._join(self._invite(f"--replace={identity}"))
         self._wait_for_voters()
+        self.changed_at = time.time()
         return stopped_at
+
+    def expect_silent(self, silent: Member) -> None:
+        """The other members must name this one, and no other."""
+        others = [member for member in self.members if member is not silent]
+        ids = {it["id"] for it in others[0].ask("/v1/members")["members"]}
+        ids -= {member.ask("/v1/status")["member"] for member in others}
+        until(
+            "the cluster to name its silent member",
+            lambda: set(others[0].ask("/v1/activity")["silent_members"]) == ids,
+        )
 
     def _place(self, member: Member) -> None:
         peer_port = member.peer_address.rpartition(":")[2]

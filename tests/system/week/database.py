@@ -46,6 +46,11 @@ class AuditedDatabase:
         self.sections()
         return next((it for it in self._running.values() if it.lease == lease), None)
 
+    def break_sweeps(self) -> None:
+        """From now on, each statement of the leader fails."""
+        with psycopg.connect(self.url, autocommit=True) as connection:
+            connection.execute("ALTER TABLE sweeps ADD CHECK (false) NOT VALID")
+
     def block(self, replica: str, lease: str) -> psycopg.Connection:
         """Blocks the replica's statements under this lease until the connection is closed."""
         connection = psycopg.connect(self.url, autocommit=True)

@@ -113,7 +113,9 @@ def silent_member(fleet: Fleet) -> None:
         for service in fleet.services
         for replica in service.serving
     ]
-    time.sleep(TTL_SECONDS)
+    end = time.monotonic() + TTL_SECONDS
+    fleet.cluster.expect_silent(member)
+    time.sleep(max(0, end - time.monotonic()))
     wait(calls)
     os.kill(member.pid, signal.SIGCONT)
     member.wait_until_serving()
@@ -162,6 +164,7 @@ def dead_backend(fleet: Fleet) -> None:
         for balancer in balancers.values():
             balancer.fail_over(healthy, DEAD_DIALS)
         expired_at = time.time() + TTL_SECONDS
+        fleet.cluster.expect_silent(dead)
         fleet.each(lambda service: _await_leaders_work(service, expired_at))
         os.kill(dead.pid, signal.SIGCONT)
         dead.wait_until_serving()
@@ -209,6 +212,7 @@ def cluster_down(fleet: Fleet) -> None:
             fleet.each(replace_follower)
             time.sleep(max(0, end - time.monotonic()))
         fleet.cluster.start()
+        fleet.cluster.changed_at = time.time()
 
 
 def new_machines(fleet: Fleet) -> None:

@@ -13,12 +13,15 @@ from rig.overlap import reporting
 
 from .cluster import NamedCluster
 from .database import FLAGS
+from .evidence import gaps, read_evidence
 from .history import REPLICAS, History, Kind
 from .judge import LIVENESS, SAFETY, violations
 from .service import Service
 
 #: Four ttls. After an outage, a grant to a waiter that has gone can take one of them.
 RECOVERY_SECONDS_MAX = 60
+#: Two ttls.
+EVIDENCE_SECONDS_MAX = 30
 
 
 class Fleet:
@@ -37,6 +40,7 @@ class Fleet:
             lambda service: until("all replicas to campaign", service.all_campaign, pause_min=1)
         )
         self._start = time.time()
+        self._judged_at = self._start
 
     def random(self, purpose: str) -> Random:
         """Each purpose has its own sequence, so that the threads' order changes no choice."""
@@ -95,6 +99,13 @@ class Fleet:
         """Waits until the services have recovered from an event, and applies all rules."""
         end = time.time()
         self.each(lambda service: self._judge(service, end))
+        self._judged_at = time.time()
+
+    def gaps(self, service: Service) -> dict[str, list[str]]:
+        """What the cluster fails to show about the service since the previous event."""
+        history = service.history(self._start, time.time())
+        member, since = self.cluster.members[0], self.cluster.changed_at
+        return gaps(history, read_evidence(member, service.language, self._judged_at, since))
 
     def _judge(self, service: Service, end: float) -> None:
         def recovered() -> History | None:
@@ -103,8 +114,16 @@ class Fleet:
             return history if is_late or not violations(history, LIVENESS) else None
 
         found = violations(until("the recovery", recovered, pause_min=0.5), SAFETY + LIVENESS)
+        found = found or self._lasting_gaps(service)
         lines = [f"{rule} ({len(cases)} times): {cases[0]}" for rule, cases in found.items()]
         assert not lines, "\n".join(f"{service.language} breaks {line}" for line in lines)
         until("all replicas to campaign", service.all_campaign, pause_min=1)
         for replica in service.serving:
             until(f"{replica.name} to be healthy", replica.is_healthy)
+
+    def _lasting_gaps(self, service: Service) -> dict[str, list[str]]:
+        """A report or a release follows the statement that the judge has seen."""
+        with contextlib.suppress(TimeoutError):
+            until("the evidence", lambda: not self.gaps(service), EVIDENCE_SECONDS_MAX, pause_min=1)
+            return {}
+        return self.gaps(service)

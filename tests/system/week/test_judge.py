@@ -1,6 +1,7 @@
 """Each rule of the judge can fail: one change to a good history breaks it, and no other rule."""
 
 import contextlib
+import dataclasses
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -8,7 +9,7 @@ import psycopg
 import pytest
 from rig import Postgres, until
 
-from . import judge
+from . import evidence, judge
 from .database import FLAGS, AuditedDatabase
 from .history import ACCOUNT, JOB, LEADER, Disruption, History, Kind, Request, Section
 
@@ -111,6 +112,44 @@ def test_rule_can_fail(rule: judge.Rule) -> None:
         history = good()
         change(history)
         assert list(judge.violations(history, RULES)) == [rule.__name__], f"change {number}"
+
+
+def good_evidence() -> evidence.Evidence:
+    """For an event that spans the whole of `good`. Three terms are too few for an alert."""
+    return evidence.Evidence(
+        start=1,
+        counted_since=0,
+        terms={1: "a", 7: "b", 8: "c"},
+        attempts={4: "failed"},
+        longest_holds=[evidence.Hold(f"{ACCOUNT}x", holder, 1) for holder in "ab"],
+        claims=1,
+        unstable_at=170,
+        is_denied=False,
+    )
+
+
+GAPS: dict[evidence.Rule, list[dict[str, object]]] = {
+    evidence.ended_terms_are_shown: [
+        {"terms": {1: "a", 7: "b"}},
+        {"terms": {1: "a", 7: "b", 8: "d"}},
+    ],
+    evidence.failed_runs_are_shown: [{"attempts": {}}, {"attempts": {4: "succeeded"}}],
+    evidence.long_holds_are_shown: [
+        {"longest_holds": [evidence.Hold(f"{ACCOUNT}x", "a", 1)]},
+        {"longest_holds": [evidence.Hold(f"{ACCOUNT}x", holder, 0.5) for holder in "abc"]},
+    ],
+    evidence.locks_are_counted: [{"claims": 0}],
+    evidence.election_raises_no_alert: [{"terms": {1: "a", 7: "b", 8: "c", 9: "d"}}],
+    evidence.application_is_not_denied: [{"is_denied": True}],
+}
+
+
+@pytest.mark.parametrize("rule", evidence.RULES)
+def test_rule_for_evidence_can_fail(rule: evidence.Rule) -> None:
+    assert evidence.gaps(good(), good_evidence()) == {}
+    for fields in GAPS[rule]:
+        changed = dataclasses.replace(good_evidence(), **fields)
+        assert list(evidence.gaps(good(), changed)) == [rule.__name__], fields
 
 
 def test_database_records_an_overlap(stack: contextlib.ExitStack) -> None:

@@ -4,7 +4,8 @@
 
 The work blocks in PostgreSQL, and ignores a cancellation until its statement has ended. A seed
 chooses the order of the events, the traffic, and how long work blocks. The job runs each minute of
-the real clock, so a seed does not fix which event it meets. `-s` shows the progress.
+the real clock, so a seed does not fix which event it meets. After each event, the cluster must show
+what went wrong: see evidence.py. `-s` shows the progress.
 """
 
 import contextlib
@@ -12,12 +13,14 @@ import os
 import time
 
 import pytest
+from rig import until
 from rig.builds import BUILDS
 from rig.plugin import has_root
 
 from .events import EVENTS
+from .evidence import ALERT_AFTER_SECONDS, election_raises_no_alert
 from .fleet import Fleet
-from .service import JAVA_25, SPRING, build_spring
+from .service import JAVA_25, SPRING, Service, build_spring
 
 pytestmark = [*BUILDS["go"], *BUILDS["node"]]
 
@@ -32,6 +35,22 @@ def test_services_survive_the_week(seed: int, pytestconfig: pytest.Config) -> No
 def test_spring_survives_the_week(seed: int, pytestconfig: pytest.Config) -> None:
     """It has a pass of its own, because starting JVMs would starve the other services."""
     _run_week(seed, list(SPRING), pytestconfig)
+
+
+@pytest.mark.slow
+def test_leader_that_always_fails_raises_the_alert(
+    stack: contextlib.ExitStack, pytestconfig: pytest.Config
+) -> None:
+    fleet = Fleet(stack, 0, pytestconfig.getoption("languages").split(","), not has_root())
+
+    def expect_alert(service: Service) -> None:
+        service.database.break_sweeps()
+        rule = election_raises_no_alert.__name__
+        until(
+            "the alert", lambda: rule in fleet.gaps(service), 3 * ALERT_AFTER_SECONDS, pause_min=5
+        )
+
+    fleet.each(expect_alert)
 
 
 def _run_week(seed: int, languages: list[str], pytestconfig: pytest.Config) -> None:
