@@ -13,6 +13,8 @@ from .trial import Caller, Trial, granted, row
 
 LOCK: Json = {"op": "acquire", "ttl_ms": DIRECT_TTL_MS}
 SLOT: Json = {"op": "slot", "ttl_ms": DIRECT_TTL_MS, "slots": 2}
+#: A client may repeat an acquire that has had no response for this long, which moves the deadline.
+REPEAT_AFTER_MS = 2_000
 
 
 async def expect_direct_grant(trial: Trial, fields: Json, lease: str) -> None:
@@ -24,7 +26,7 @@ async def expect_direct_grant(trial: Trial, fields: Json, lease: str) -> None:
         assert (held["confirmed"], held.get("value")) == (True, value.get("value")), held
         # A second entry moves the deadline, unless it has the same millisecond. The log's index
         # would also count the leader's own entries.
-        if held["held_for_ms"] < DIRECT_TTL_MS // 6:  # Later, a keep-alive may have moved it.
+        if held["held_for_ms"] < REPEAT_AFTER_MS:
             length_ms = held["held_for_ms"] + held["remaining_ms"]  # Both are rounded down.
             assert length_ms in (DIRECT_TTL_MS - 1, DIRECT_TTL_MS), held
         await trial.client.do("release", guard=guard.id)
