@@ -14,6 +14,7 @@ import {
 } from "./support/browser.js";
 import { startCluster } from "./support/cluster.js";
 import { LAST_DUE, addFleet, addProblems, runDaily } from "./support/fleet.js";
+import { application } from "./support/incidents.js";
 import { DAY_MS, runJob } from "./support/scene.js";
 import { eventually } from "./support/system.js";
 
@@ -50,6 +51,19 @@ async function changeHolders() {
   await member.call("/v1/pin", { name, entity: "admin", why: "kernel upgrade" });
 }
 
+/**
+ * Lets an application's second replica wait for a lock.
+ * @param {string} name
+ * @param {string} lock
+ * @param {number} seconds
+ */
+async function contend(name, lock, seconds) {
+  const tenure = await application(member, name);
+  const run = (/** @type {string} */ holder) =>
+    tenure("run", `${name}/${lock}`, "--holder", holder, "--", "sleep", `${seconds}`);
+  await Promise.all([run(`${name}-1`), run(`${name}-2`)]);
+}
+
 const load = member.cli(
   "claimer",
   "--leases",
@@ -64,9 +78,15 @@ const load = member.cli(
   "fleet",
   "--quiet",
 );
-await Promise.all([changeHolders(), sleep(LOAD_MS)]);
+await Promise.all([
+  changeHolders(),
+  contend("checkout", "cart/7", 0.4),
+  contend("ledger", "account/42", 4),
+  contend("exports", "customer/9", 12),
+  sleep(LOAD_MS),
+]);
 const page = await open(member, "");
-await shows(card(page, "Applications"), /admin/);
+await shows(card(page, "Applications"), /ledger/);
 await shows(card(page, "Recently lost"), /db\/orders/);
 await shows(card(page, "Needs attention"), /overdue/);
 await save(page, "overview");

@@ -11,7 +11,7 @@ import { eventually, newFolder } from "./system.js";
  * @param {Member} member
  * @param {string} name
  */
-async function application(member, name) {
+export async function application(member, name) {
   const file = join(newFolder(), "token");
   writeFileSync(file, await member.createToken(name, "app", "--namespace", "prod"), {
     mode: 0o600,
