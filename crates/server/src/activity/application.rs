@@ -23,12 +23,23 @@ pub(crate) struct Application {
     /// The owner of the row `other`. `None` for that owner itself.
     pub(super) other: Option<Arc<Application>>,
     pub(super) clients: Mutex<Clients>,
-    /// The time of a denial that waits for a row. It is locked after `row`.
-    pub(super) denial_without_row: Mutex<Option<u64>>,
+    /// A denial that waits for a row. It is locked after `row`.
+    pub(super) denial_without_row: Mutex<Option<Box<Refusal>>>,
+    /// The time of its last accepted call, for a row that it gets later. 0 if there was none.
+    pub(super) last_accepted_ms: AtomicU64,
     /// The calls since the last upkeep.
     pub(super) new_calls: AtomicU64,
     /// The notes that [`super::Grants`] has for it.
     pub(super) noted_grants: AtomicUsize,
+}
+
+fn new_refusal(code: Code, message: &str, roots: Option<&[String]>, at_ms: u64) -> Refusal {
+    Refusal {
+        at_ms,
+        code: code.as_str().to_owned(),
+        message: message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
+        audience: audience(roots),
+    }
 }
 
 impl Application {
@@ -47,6 +58,9 @@ impl Application {
     /// Counts a call. `is_accepted` is true for an authorized call on a lease or on keys.
     pub(crate) fn record_call(&self, kind: CallKind, is_accepted: bool, now_ms: u64) {
         self.new_calls.fetch_add(1, Relaxed);
+        if is_accepted {
+            self.last_accepted_ms.store(now_ms, Relaxed);
+        }
         self.edit(|figures| {
             figures.calls.add(kind);
             figures.hour(now_ms).calls.add(kind);
@@ -58,12 +72,7 @@ impl Application {
 
     /// Counts an error response. `roots` are the leases to which the credential is restricted.
     pub(crate) fn record_refusal(&self, code: Code, message: &str, roots: Option<&[String]>, now_ms: u64) {
-        let refusal = Refusal {
-            at_ms: now_ms,
-            code: code.as_str().to_owned(),
-            message: message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
-            audience: audience(roots),
-        };
+        let refusal = new_refusal(code, message, roots, now_ms);
         self.edit(|figures| {
             *figures.refusals.entry(refusal.code.clone()).or_default() += 1;
             // The row lasts as long as it has an hour.
@@ -72,13 +81,27 @@ impl Application {
         });
     }
 
-    /// Notes a refusal that stops the application's work.
-    pub(crate) fn record_denial(&self, now_ms: u64) {
+    /// Like [`Self::record_refusal`], for a refusal that stops the application's work.
+    pub(crate) fn record_denial(&self, code: Code, message: &str, roots: Option<&[String]>, now_ms: u64) {
+        self.record_refusal(code, message, roots, now_ms);
         match locked(&self.row).as_deref_mut() {
             Some(figures) => figures.last_denied_ms = Some(now_ms),
             // In the row `other`, any accepted call would hide it.
-            None => *locked(&self.denial_without_row) = Some(now_ms),
+            None => {
+                *locked(&self.denial_without_row) = Some(Box::new(new_refusal(code, message, roots, now_ms)))
+            }
         }
+    }
+
+    /// Gives it `figures` as its row, with what an alert needs from the time without one.
+    pub(super) fn take_row(&self, mut figures: Figures) {
+        let mut row = locked(&self.row);
+        figures.last_accepted_ms = Some(self.last_accepted_ms.load(Relaxed)).filter(|at_ms| *at_ms > 0);
+        if let Some(denial) = locked(&self.denial_without_row).take() {
+            figures.last_denied_ms = Some(denial.at_ms);
+            figures.add_refusal(*denial);
+        }
+        *row = Some(Box::new(figures));
     }
 
     /// Counts a wait. `describe` runs without a lock, and only if the wait is to be kept.

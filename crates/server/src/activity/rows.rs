@@ -13,6 +13,8 @@ use super::viewer::Viewer;
 
 /// The most rows, besides `other`.
 pub(super) const ROWS_MAX: usize = 100;
+/// The most rows that a denial earns or protects. The others remain for busy applications.
+const DENIED_ROWS_MAX: usize = ROWS_MAX / 2;
 /// The most applications whose calls are counted, so that they can earn a row.
 const KNOWN_MAX: usize = 10_000;
 /// The name of the shared row. It has no namespace.
@@ -174,24 +176,20 @@ impl Known {
     fn promote_one(&mut self, now_ms: u64) {
         let by_score = |one: &&Entry, other: &&Entry| one.score.total_cmp(&other.score);
         let (with_row, without): (Vec<_>, Vec<_>) = self.entries.values().partition(|it| it.has_row());
-        let denied = without.iter().copied().find(|it| it.is_denied());
-        let Some(busiest) = without.into_iter().max_by(by_score) else { return };
-        let mut newcomer = denied.unwrap_or(busiest);
+        let denied_rows = with_row.iter().filter(|it| it.is_denied()).count();
+        let denied = without.iter().copied().find(|it| it.is_denied() && denied_rows < DENIED_ROWS_MAX);
+        let Some(newcomer) = denied.or(without.into_iter().max_by(by_score)) else { return };
         if self.rows == ROWS_MAX {
             // A denied application makes no calls, and its alert needs its row.
-            let idlest = with_row.into_iter().filter(|it| !it.is_denied()).min_by(by_score);
-            let Some(idlest) = idlest else { return };
-            if busiest.score >= BUSY_SCORE.max(2.0 * idlest.score) {
-                newcomer = busiest;
-            } else if denied.is_none() || idlest.score >= BUSY_SCORE {
+            let may_leave = |it: &&Entry| !it.is_denied() || denied_rows > DENIED_ROWS_MAX;
+            let Some(idlest) = with_row.into_iter().filter(may_leave).min_by(by_score) else { return };
+            if denied.is_none() && newcomer.score < BUSY_SCORE.max(2.0 * idlest.score) {
                 return;
             }
             *locked(&idlest.application.row) = None;
             self.rows -= 1;
         }
-        let mut row = locked(&newcomer.application.row);
-        let last_denied_ms = locked(&newcomer.application.denial_without_row).take();
-        *row = Some(Box::new(Figures { last_denied_ms, ..new_row(now_ms) }));
+        newcomer.application.take_row(new_row(now_ms));
         self.rows += 1;
     }
 }
@@ -212,7 +210,7 @@ impl Entry {
     fn age(&mut self, now_ms: u64) -> bool {
         self.score = self.score * DECAY + self.application.new_calls.swap(0, Relaxed) as f64;
         locked(&self.application.clients).run_upkeep(now_ms);
-        locked(&self.application.denial_without_row).take_if(|at_ms| at_ms.abs_diff(now_ms) > HOUR_MS);
+        locked(&self.application.denial_without_row).take_if(|it| it.at_ms.abs_diff(now_ms) > HOUR_MS);
         let is_denied = self.is_denied();
         let is_in_use = Arc::strong_count(&self.application) > 1;
         match locked(&self.application.row).as_deref_mut() {

@@ -77,7 +77,7 @@ fn frequent_refusals_leave_a_rare_one() {
 #[test]
 fn busy_newcomer_replaces_the_idlest_row_but_no_denied_one() {
     let activity = Activity::default();
-    application(&activity, "denied").record_denial(START_MS);
+    application(&activity, "denied").record_denial(Code::Forbidden, "denied", None, START_MS);
     call(&application(&activity, "idle"), 1, START_MS);
     for number in 2..ROWS_MAX + 500 {
         call(&application(&activity, &format!("app{number}")), 5, START_MS);
@@ -90,10 +90,41 @@ fn busy_newcomer_replaces_the_idlest_row_but_no_denied_one() {
     call(&newcomer, 2, START_MS);
     activity.rows.run_upkeep(START_MS);
     assert_eq!([has("newcomer"), has("idle"), has("denied")], [true, false, true]);
-    application(&activity, "billing").record_denial(START_MS);
+    application(&activity, "billing").record_denial(Code::Forbidden, "denied", None, START_MS);
     activity.rows.run_upkeep(START_MS);
     assert!(billing(&[&activity], START_MS).refused, "a denial earns a row too");
     assert_eq!(names(&activity).len(), ROWS_MAX + 1);
+}
+
+#[test]
+fn denial_earns_a_row_among_busy_ones_and_keeps_its_cause() {
+    let activity = Activity::default();
+    for number in 0..ROWS_MAX {
+        call(&application(&activity, &format!("app{number}")), 500, START_MS);
+    }
+    let newcomer = application(&activity, "billing");
+    call(&newcomer, 1, START_MS);
+    newcomer.record_denial(Code::Unauthenticated, "revoked", None, START_MS);
+    activity.rows.run_upkeep(START_MS);
+    let row = billing(&[&activity], START_MS);
+    assert_eq!((row.denial.unwrap().message.as_str(), row.refused), ("revoked", false));
+    assert!(billing(&[&activity], START_MS + 20 * MINUTE_MS).refused);
+}
+
+#[test]
+fn denied_applications_leave_rows_for_busy_ones() {
+    let activity = Activity::default();
+    for number in 0..2 * ROWS_MAX {
+        application(&activity, &format!("ci{number}")).record_denial(
+            Code::Unauthenticated,
+            "expired",
+            None,
+            START_MS,
+        );
+    }
+    call(&application(&activity, "billing"), 500, START_MS);
+    activity.rows.run_upkeep(START_MS);
+    assert!(names(&activity).contains(&"billing".to_owned()));
 }
 
 #[test]
@@ -152,14 +183,14 @@ fn application_is_refused_only_if_no_member_accepts_its_calls() {
     let members = [Activity::default(), Activity::default()];
     let [denying, accepting] = members.each_ref().map(|it| application(it, "billing"));
     let is_refused = |minutes| billing(&members.each_ref(), START_MS + minutes * MINUTE_MS).refused;
-    denying.record_denial(START_MS);
+    denying.record_denial(Code::Forbidden, "denied", None, START_MS);
     assert!(is_refused(0), "no call was ever accepted");
     // The old replicas of a deployment work on for a while.
     call(&accepting, 1, START_MS + 5 * MINUTE_MS);
     assert_eq!([is_refused(24), is_refused(25)], [false, true]);
     members[0].rows.run_upkeep(START_MS + 25 * HOUR_MS);
     assert!(!is_refused(25 * 60), "the denial is forgotten");
-    denying.record_denial(START_MS);
+    denying.record_denial(Code::Forbidden, "denied", None, START_MS);
     call(&accepting, 1, START_MS + 21 * MINUTE_MS);
     assert!(!is_refused(120), "it has merely become idle");
 }

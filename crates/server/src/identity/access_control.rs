@@ -128,9 +128,11 @@ impl AccessControl {
         let (AuthFailure::Revoked(id) | AuthFailure::Expired(id)) = why else { return };
         let Some(principal) = self.cache.owner_of(*id) else { return };
         let (application, now_ms) = (self.application_of(&principal), wall_millis());
-        application.record_refusal(Code::Unauthenticated, &why.to_string(), principal.roots(), now_ms);
+        let message = why.to_string();
         if principal.may_be_service() {
-            application.record_denial(now_ms);
+            application.record_denial(Code::Unauthenticated, &message, principal.roots(), now_ms);
+        } else {
+            application.record_refusal(Code::Unauthenticated, &message, principal.roots(), now_ms);
         }
     }
 

@@ -96,9 +96,10 @@ impl Caller {
         let Some(application) = &self.application else { return };
         let now_ms = wall_millis();
         application.record_call(kind_of(operation), false, now_ms);
-        application.record_refusal(Code::Forbidden, message, self.principal.roots(), now_ms);
         if is_work(operation, scope) && self.principal.may_be_service() {
-            application.record_denial(now_ms);
+            application.record_denial(Code::Forbidden, message, self.principal.roots(), now_ms);
+        } else {
+            application.record_refusal(Code::Forbidden, message, self.principal.roots(), now_ms);
         }
     }
 

@@ -65,8 +65,7 @@ fn one_application() -> crate::ActivityReport {
     let activity = crate::activity::Activity::default();
     let application = activity.rows.of(Some("n".into()), "a\"b\\c".into(), 0);
     application.record_call(crate::activity::CallKind::Claim, true, 0);
-    application.record_refusal(api::wire::Code::Forbidden, "no", None, 0);
-    application.record_denial(0);
+    application.record_denial(api::wire::Code::Forbidden, "no", None, 0);
     application.connect("tenure/0.1.4", 0);
     let mut report = activity.report(&Default::default(), 0);
     let (namespace, name, holder, outcome) = ("n".into(), "l".into(), "h".into(), "released".into());
