@@ -1,5 +1,7 @@
 //! `tenure watch`, `history` and `check`: lease events, past grants, and token validation.
 
+use std::collections::BTreeMap;
+
 use api::calls::{Call, Reply};
 use api::wire::{Event, What};
 use clap::Args;
@@ -141,12 +143,17 @@ fn describe_end(end: &api::wire::End) -> String {
 }
 
 pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
-    // Only the response over HTTP has the lengths of the holds.
-    let limit = args.limit.to_string();
-    let fields =
-        [("namespace", Some(&args.cluster.namespace)), ("name", args.name.as_ref()), ("limit", Some(&limit))];
-    let page: HistoryPage = args.cluster.get("/v1/history", &fields)?;
+    let call = api::wire::History {
+        namespace: args.cluster.namespace.clone(),
+        name: args.name.clone(),
+        limit: Some(args.limit),
+    };
+    let Reply::Ends(ends) = args.cluster.call(Call::History(call))? else { return Err(unexpected_reply()) };
     let format = args.json.format();
+    let held_ms = if format == Format::Plain { BTreeMap::new() } else { hold_lengths(args) };
+    let entries =
+        ends.ends.into_iter().map(|end| HistoryEntry { held_ms: held_ms.get(&end.end.token).copied(), end });
+    let page = HistoryPage { ends: entries.collect(), revision: ends.revision.to_string() };
     let row = |entry: &HistoryEntry| {
         let end = &entry.end.end;
         let mut row = vec![
@@ -170,6 +177,18 @@ pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
     let titles = ["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED", "HELD"];
     print(format, &titles, &rows, &page)?;
     Ok(Exit::Done)
+}
+
+/// The milliseconds that each grant lasted, by token. Only the response over HTTP has them. That
+/// request fails in more cases than a session's, so its failure costs only this column.
+fn hold_lengths(args: &History) -> BTreeMap<u64, u64> {
+    let limit = args.limit.to_string();
+    let fields =
+        [("namespace", Some(&args.cluster.namespace)), ("name", args.name.as_ref()), ("limit", Some(&limit))];
+    let Ok(HistoryPage { ends, .. }) = args.cluster.get("/v1/history", &fields) else {
+        return BTreeMap::new();
+    };
+    ends.into_iter().filter_map(|entry| Some((entry.end.end.token, entry.held_ms?))).collect()
 }
 
 pub(crate) fn check(args: &Check) -> Result<Exit, Failure> {
