@@ -64,7 +64,7 @@ class Loop:
     def _run_forever(self) -> None:
         # This thread relays bytes and keeps time for all cases. With the priority of one of their
         # processes, it stalls for seconds on a busy machine. Its children get the usual priority.
-        with contextlib.suppress(PermissionError):
+        with contextlib.suppress(OSError):  # It needs root.
             os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
             os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), LOOP_NICENESS)
         self._loop.run_forever()

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from rig import Member
+from rig import Member, until
 
 from .history import ACCOUNT, JOB, LEADER, History, Kind
 
@@ -49,7 +49,11 @@ def read_evidence(member: Member, namespace: str, start: float, counted_since: f
     def ask(route: str, query: str) -> Any:
         return member.ask(f"/v1/{route}?namespace={namespace}&{query}")
 
-    activity = ask("activity", "application=billing")
+    def complete_activity() -> Any:
+        activity = ask("activity", "application=billing")
+        return None if activity["silent_members"] else activity
+
+    activity = until("all members to report", complete_activity, pause_min=1)
     [row] = activity["applications"]
     holds = [hold for hour in row["hours"] for hold in hour.get("holds", [])]
     ends = [entry["end"] for entry in ask("history", f"name={LEADER}")["ends"]]
@@ -58,7 +62,7 @@ def read_evidence(member: Member, namespace: str, start: float, counted_since: f
     return Evidence(
         start=start,
         counted_since=counted_since,
-        terms={int(end["token"]): end["holder"] for end in ends},
+        terms={int(end["token"]): end["holder"] for end in ends if end["why"] != "unconfirmed"},
         attempts={int(attempt["token"]): attempt["state"] for attempt in attempts},
         longest_holds=[Hold(it["name"], it["holder"], it["took_ms"] / 1_000) for it in holds],
         claims=row["calls"]["claim"],
@@ -110,9 +114,12 @@ def locks_are_counted(history: History, evidence: Evidence) -> Iterator[str]:
 def election_raises_no_alert(history: History, evidence: Evidence) -> Iterator[str]:
     """In a real week, a term of five minutes clears the election between two events. So this rule
     counts only the terms of this event."""
-    first = max((it.token for it in history.under(LEADER) if it.start < evidence.start), default=0)
+    sections = history.under(LEADER)
+    first = max((it.token for it in sections if it.start < evidence.start), default=0)
     terms = sum(token >= first for token in evidence.terms)
-    seconds = (evidence.unstable_at or 0) - evidence.start
+    # The first of them lasted at least until its last statement.
+    began = max([evidence.start, *(it.start for it in sections if it.token == first)])
+    seconds = (evidence.unstable_at or 0) - began
     if terms >= UNSTABLE_TERMS and seconds > ALERT_AFTER_SECONDS:
         yield f"{terms} terms have ended, the last after {seconds:.0f} s"
 
