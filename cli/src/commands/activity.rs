@@ -16,7 +16,7 @@ use crate::parse;
 /// other roles only their own. Members keep these figures in memory, so a restart loses a member's part.
 ///
 /// Without a name, the busiest application is first. Columns: NAMESPACE; APPLICATION; CALLS (in this
-/// hour and the previous one); BUSY SINCE (when its calls reached that level); REFUSALS; LONGEST
+/// hour and the previous one); BUSY SINCE (the hour in which its calls reached that level); REFUSALS; LONGEST
 /// WAIT and LONGEST HOLD (in two days); CLIENTS. Piped output is tab-separated, without a header.
 /// Refused applications and unstable elections are reported on stderr.
 ///

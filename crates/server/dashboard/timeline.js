@@ -111,7 +111,7 @@ export function timelineCard(lease, ends) {
       html("ul", { class: "legend" }, ...legend),
     ),
     note(
-      "The history has only the ends of grants. A grant started somewhere on its dotted line, or before the chart.",
+      "The chart shows only the ends of grants. A grant started somewhere on its dotted line, or before the chart.",
     ),
   );
 }

@@ -42,17 +42,23 @@ fn slow_wait_names_the_holder_and_the_hold_has_its_length() {
     let mut patient = guarded.session(&token);
     call(&mut patient, 1, "acquire", acquire("billing/a", "patient", &json!({})));
     until("it waits", || guarded.get(Some(&token), "/v1/queues").json()["total"] == 1);
+    let mut last = guarded.session(&token);
+    call(&mut last, 1, "acquire", acquire("billing/a", "last", &json!({})));
+    until("both wait", || guarded.get(Some(&token), "/v1/queues").json()["queues"][0]["waiters"] == 2);
     let impatient = acquire("billing/a", "impatient", &json!({"timeout_ms": 1_000}));
     let (_, code, message) = guarded.post(Some(&token), "/v1/acquire", &impatient).problem();
     assert_eq!((code.as_str(), message.contains("held by \"slow\"")), ("still_held", true), "{message}");
     release(&guarded, "billing/a");
     patient.next();
+    release(&guarded, "billing/a");
+    last.next();
 
     let row = row(&guarded, &token, "billing");
     let waits = row["slow_waits"].as_array().unwrap().iter();
     let waits: Vec<_> = waits.map(|it| json!([it["holder"], it["outcome"], it["previous_holder"]])).collect();
-    assert_eq!(waits, [json!(["impatient", "gave_up", "slow"]), json!(["patient", "granted", "slow"])]);
-    assert_eq!((&row["calls"]["claim"], &row["refusals"]), (&json!(3), &json!({"still_held": 1})));
+    let expected = [["impatient", "gave_up"], ["patient", "granted"], ["last", "granted"]];
+    assert_eq!(waits, expected.map(|[waiter, outcome]| json!([waiter, outcome, "slow"])));
+    assert_eq!((&row["calls"]["claim"], &row["refusals"]), (&json!(4), &json!({"still_held": 1})));
     assert_eq!(row["recent_refusals"][0]["message"], message);
     let hold = &row["longest_hold"];
     assert_eq!((&hold["name"], &hold["holder"]), (&json!("billing/a"), &json!("slow")));
@@ -60,7 +66,7 @@ fn slow_wait_names_the_holder_and_the_hold_has_its_length() {
     let history = guarded.get(Some(&token), "/v1/history?namespace=prod").json();
     assert!(history["ends"][0]["held_ms"].as_u64().unwrap() > 0, "{history}");
     let series =
-        r#"tenure_application_wait_seconds_count{application_namespace="prod",application="billing"} 2"#;
+        r#"tenure_application_wait_seconds_count{application_namespace="prod",application="billing"} 3"#;
     assert!(metrics(&guarded).contains(series));
 }
 
@@ -111,6 +117,7 @@ fn revoked_token_and_wrong_prefix_refuse_an_application() {
     guarded.revoke(&id);
     until("the token is refused", || guarded.get(Some(&revoked), "/v1/whoami").status == 401);
     assert_eq!(guarded.claim(&renamed, "prod", "wages/leader", "pod-1").status, 403);
+    assert_eq!(guarded.get(Some(&renamed), "/v1/leases/prod/payroll").status, 200, "a read ends no refusal");
     assert_eq!(guarded.get(Some(&curious), "/v1/status").status, 403);
     let (_, reader) = guarded.token("viewer", "reader", &json!({"namespace": "prod"}));
     assert_eq!(guarded.claim(&reader, "prod", "viewer/leader", "pod-1").status, 403);

@@ -138,7 +138,10 @@ pub(super) fn details(application: &ApplicationActivity) -> String {
 fn mean(durations: &Durations) -> String {
     match durations.count() {
         0 => "0".to_owned(),
-        count => format!("{count}, of {:.1}ms on average", durations.sum_ms / count as f64),
+        count => match durations.sum_ms / count as f64 {
+            mean_ms @ ..100.0 => format!("{count}, of {mean_ms:.1}ms on average"),
+            mean_ms => format!("{count}, of {} on average", format_millis(mean_ms as u64)),
+        },
     }
 }
 

@@ -55,7 +55,7 @@ impl Application {
         locked(&self.clients).connect(agent, now_ms)
     }
 
-    /// Counts a call. `is_accepted` is true for an authorized call on a lease or on keys.
+    /// Counts a call. `is_accepted` is true for an authorized call on a lease or on keys, other than a read.
     pub(crate) fn record_call(&self, kind: CallKind, is_accepted: bool, now_ms: u64) {
         self.new_calls.fetch_add(1, Relaxed);
         if is_accepted {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use api::wire::Code;
 use lease::{End, Key};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -15,7 +16,7 @@ const LONGEST_MAX: usize = 3;
 /// The refusals, and the slow waits, that are kept.
 const RECENT_MAX: usize = 20;
 /// A wait of this length is slow.
-pub(super) const SLOW_WAIT_MS: u64 = 1_000;
+pub(crate) const SLOW_WAIT_MS: u64 = 1_000;
 /// A denial is forgotten after this time.
 const DENIAL_KEPT_MS: u64 = 24 * HOUR_MS;
 
@@ -36,10 +37,10 @@ pub struct Figures {
     pub waits: Durations,
     /// How long its grants lasted. Standbys and markers are left out.
     pub holds: Durations,
-    /// When it last made an authorized call on a lease or on keys.
+    /// When it last made an authorized call on a lease or on keys, other than a read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_accepted_ms: Option<u64>,
-    /// When such a call was last forbidden, or its token was refused. This is kept for a day.
+    /// When a call on a lease or on keys was last forbidden, or its token was refused. This is kept for a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_denied_ms: Option<u64>,
     /// The hours of the last two days in which it was active, oldest first.
@@ -120,7 +121,7 @@ pub struct Episode {
     pub holder: String,
     /// A wait ends as `granted`, `gave_up`, `disconnected`, `repeated` or `failed`. A hold ends as in the history.
     pub outcome: String,
-    /// For a wait: the last other holder of the lease during it.
+    /// For a wait: the other holder that had the lease for the longest part of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_holder: Option<String>,
 }
@@ -156,6 +157,12 @@ impl Figures {
     pub(super) fn expire(&mut self, now_ms: u64) {
         self.hours.retain(|hour| (hour.start_ms / HOUR_MS).abs_diff(now_ms / HOUR_MS) <= HOURS_KEPT);
         self.last_denied_ms.take_if(|at_ms| at_ms.abs_diff(now_ms) > DENIAL_KEPT_MS);
+    }
+
+    /// Its last `forbidden` or `unauthenticated`, while `last_denied_ms` is set.
+    pub(super) fn denial(&self) -> Option<&Refusal> {
+        let codes = [Code::Forbidden.as_str(), Code::Unauthenticated.as_str()];
+        self.last_denied_ms.and(self.recent_refusals.iter().rfind(|it| codes.contains(&it.code.as_str())))
     }
 
     pub(super) fn add_refusal(&mut self, refusal: Refusal) {

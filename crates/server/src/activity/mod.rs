@@ -33,7 +33,7 @@ pub(crate) use clients::ClientUse;
 pub use clients::ClientVersion;
 use elections::Elections;
 pub use elections::UnstableElection;
-pub(crate) use figures::{BOUNDS_MS, CallKind};
+pub(crate) use figures::{BOUNDS_MS, CallKind, SLOW_WAIT_MS};
 pub use figures::{Calls, Durations, Episode, Figures, Hour, Refusal};
 use grants::Grants;
 pub(crate) use grants::Purpose;

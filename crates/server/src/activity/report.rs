@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use api::wire::Code;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -115,13 +114,11 @@ impl ApplicationActivity {
         figures: Figures,
         clients: Vec<ClientVersion>,
     ) -> ApplicationActivity {
-        let denials = [Code::Forbidden.as_str(), Code::Unauthenticated.as_str()];
-        let denial = figures.recent_refusals.iter().rfind(|it| denials.contains(&it.code.as_str()));
         ApplicationActivity {
             namespace: namespace.map(str::to_owned),
             name: name.to_owned(),
             refused: false,
-            denial: figures.last_denied_ms.and(denial).cloned(),
+            denial: figures.denial().cloned(),
             recent_calls: 0,
             busy_since_ms: None,
             longest_wait: longest(figures.hours.iter().filter_map(|hour| hour.waits.first().cloned())),

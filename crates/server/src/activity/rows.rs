@@ -117,14 +117,20 @@ impl Rows {
         }
     }
 
-    /// Logs each row's longest wait and hold in the hour of `at_ms`, if they are long. A restart
-    /// loses the rows, but not the log.
+    /// Logs each row's longest wait and hold in the hour of `at_ms`, if they are long, and its denial.
+    /// A restart loses the rows, but not the log.
     pub(crate) fn log_longest(&self, at_ms: u64) {
-        for ((_, name), application) in self.all() {
+        for ((namespace, name), application) in self.all() {
             let row = locked(&application.row);
             let hours = row.iter().flat_map(|figures| &figures.hours);
             let hour = hours.rev().find(|hour| hour.start_ms / HOUR_MS == at_ms / HOUR_MS).cloned();
+            let denial = row.as_deref().and_then(Figures::denial).cloned();
             drop(row);
+            if let Some(denial) = denial {
+                let (application, cause) = (&*name, denial.message.as_str());
+                let namespace = namespace.as_deref();
+                tracing::info!(application, namespace, cause, at_ms = denial.at_ms, "last denial of the day");
+            }
             let Some(hour) = hour else { continue };
             if let Some(wait) = hour.waits.first().filter(|it| it.took_ms >= SLOW_WAIT_MS) {
                 log(&name, wait, "longest wait of the hour");

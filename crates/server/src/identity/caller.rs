@@ -87,7 +87,9 @@ impl Caller {
     /// Counts an authorized call.
     pub(crate) fn record_call(&self, operation: Operation, scope: Scope<'_>) {
         if let Some(application) = &self.application {
-            application.record_call(kind_of(operation), is_work(operation, scope), wall_millis());
+            let kind = kind_of(operation);
+            // A health check, or a person who looks for the fault, must not end the alert by a read.
+            application.record_call(kind, kind != CallKind::Read && is_work(operation, scope), wall_millis());
         }
     }
 

@@ -56,12 +56,12 @@ pub(super) const APPLICATIONS: &[Metric] = &[
     ),
     Gauge.of(
         "tenure_application_idle_seconds",
-        "Time since its last authorized call on a lease or on keys, if it has made one.",
+        "Time since its last authorized call on a lease or on keys, other than a read, if it has made one.",
         |it| by_application(it, |row| age(it, row.figures.last_accepted_ms)),
     ),
     Gauge.of(
         "tenure_application_denial_age_seconds",
-        "Time since such a call was forbidden, or its token was refused. The series ends after a day.",
+        "Time since a call on a lease or on keys was forbidden, or its token was refused. The series ends after a day.",
         |it| by_application(it, |row| age(it, row.figures.last_denied_ms)),
     ),
     Gauge.of(

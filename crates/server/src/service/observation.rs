@@ -8,9 +8,12 @@ use lease::{Claim, Holder, Key, MARKER_INFIX, Namespace, Outcome, Table, Time, T
 use replica::Answer;
 
 use super::{CallResult, LeaseAction, LeaseRequest, Service};
-use crate::activity::{Activity, Application, Episode, Purpose};
+use crate::activity::{Activity, Application, Episode, Purpose, SLOW_WAIT_MS};
 use crate::identity::Caller;
 use crate::os::clock::wall_millis;
+
+/// The most ended grants among which the cause of a slow wait is sought.
+const HOLDERS_COMPARED: usize = 100;
 
 /// An acquire whose wait and grant belong to an application's figures.
 pub(super) struct ObservedAcquire {
@@ -93,12 +96,18 @@ impl ObservedAcquire {
             let lease = slot.and_then(|slot| key.pool_slot(slot));
             let mut previous = None;
             service.backend.peek(&mut |table, at| {
-                let Some(view) = service.legacy.keys.get(table, lease.as_ref().unwrap_or(key)) else {
-                    return;
-                };
+                let key = lease.as_ref().unwrap_or(key);
+                let Some(view) = service.legacy.keys.get(table, key) else { return };
                 let current = view.grant.filter(|grant| Some(grant.token) != own).map(|grant| grant.holder);
-                let last = view.last_end.filter(|end| end.at.until(at.now) <= waited && own.is_some());
-                previous = current.or(last.map(|end| end.holder));
+                // Only a slow wait is worth a search of the history.
+                let ends = if waited.as_millis() >= SLOW_WAIT_MS {
+                    let ends = table.history(&key.namespace, Some(&key.name), HOLDERS_COMPARED);
+                    ends.into_iter().map(|(_, end)| end).collect()
+                } else {
+                    Vec::from_iter(view.last_end)
+                };
+                let ends = ends.into_iter().map(|end| (end.holder, end.at.until(at.now)));
+                previous = longest_holder(current, ends, waited);
             });
             Episode {
                 at_ms: now_ms,
@@ -111,6 +120,23 @@ impl ObservedAcquire {
             }
         });
     }
+}
+
+/// The holder that had the lease for most of a wait. `ends` are the holders of ended grants, with the
+/// ages of those ends, newest first. A lease with a waiter is hardly ever free between them.
+fn longest_holder(
+    current: Option<Holder>,
+    ends: impl Iterator<Item = (Holder, Ttl)>,
+    waited: Ttl,
+) -> Option<Holder> {
+    let ends = ends.take_while(|(_, age)| *age <= waited);
+    let holds: Vec<_> = current.map(|holder| (holder, Ttl::from_nanos(0))).into_iter().chain(ends).collect();
+    let starts = holds.iter().skip(1).map(|(_, age)| *age).chain([waited]);
+    let longest = holds
+        .iter()
+        .zip(starts)
+        .max_by_key(|((_, end), start)| start.as_nanos().saturating_sub(end.as_nanos()));
+    longest.map(|((holder, _), _)| holder.clone())
 }
 
 impl ObservedClaim {
