@@ -145,11 +145,15 @@ impl Figures {
     /// The hour that contains `now_ms`.
     pub(super) fn hour(&mut self, now_ms: u64) -> &mut Hour {
         let start_ms = now_ms - now_ms % HOUR_MS;
-        let index =
-            self.hours.binary_search_by_key(&start_ms, |hour| hour.start_ms).unwrap_or_else(|index| {
+        // It is nearly always the last one.
+        let index = match self.hours.iter().rposition(|hour| hour.start_ms <= start_ms) {
+            Some(index) if self.hours[index].start_ms == start_ms => index,
+            earlier => {
+                let index = earlier.map_or(0, |index| index + 1);
                 self.hours.insert(index, Hour { start_ms, ..Hour::default() });
                 index
-            });
+            }
+        };
         &mut self.hours[index]
     }
 

@@ -7,7 +7,6 @@ use api::wire::{Code, Problem, Step};
 use lease::{FRAME_OPERATIONS_MAX, Ttl};
 
 use crate::identity::{self, AuditOutcome, Caller, Scope};
-use crate::service::observation::ObservedClaim;
 use crate::service::replies::unavailable;
 use crate::service::responder::{AuditedResponder, TimedResponder};
 use crate::service::{CallResult, Responder, Service, prepare, rights};
@@ -53,8 +52,8 @@ pub(in crate::service) fn begin(
         };
         match prepare::step(step) {
             Ok((request, draft)) => {
-                let observed = ObservedClaim::of(service, caller, &request);
-                let responder = TimedResponder::new(service, observed, began, responder);
+                // Timing these holds would add 6 % to the cost of a step, and they are no locks.
+                let responder = TimedResponder::new(service, None, began, responder);
                 proposals.push(service.proposal(draft, caller, only.clone(), request, responder))
             }
             Err(problem) => responder.reject(problem),
