@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import psycopg
 import pytest
@@ -128,7 +129,7 @@ def good_evidence() -> evidence.Evidence:
     )
 
 
-GAPS: dict[evidence.Rule, list[dict[str, object]]] = {
+GAPS: dict[evidence.Rule, list[dict[str, Any]]] = {
     evidence.ended_terms_are_shown: [
         {"terms": {1: "a", 7: "b"}},
         {"terms": {1: "a", 7: "b", 8: "d"}},
