@@ -7,7 +7,7 @@ use clap::Command;
 
 /// Each heading, and its commands in the order in which they are shown.
 const GROUPS: [(&str, &[&str]); 9] = [
-    ("Locks, leaders and jobs", &["run", "jobs", "schedule"]),
+    ("Locks, leaders and jobs", &["run", "crontab", "jobs", "schedule"]),
     ("Hold a lease step by step", &["claim", "acquire", "extend", "release", "transfer", "wait"]),
     ("Read leases", &["get", "list", "count", "queue", "watch", "history", "check", "activity"]),
     ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token", "whoami"]),

@@ -6,6 +6,7 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::ExitCode;
 
+pub(crate) use crate::commands::crontab::{Crontab, crontab};
 pub(crate) use crate::commands::load::Command as Load;
 pub(crate) use crate::commands::run::{Run, run};
 use crate::{commands, process_one};

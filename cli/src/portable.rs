@@ -12,6 +12,7 @@ use crate::exit::{Exit, Failure};
 pub(crate) const SHARES_BOUND_PORTS: bool = false;
 
 pub(crate) type Run = LinuxOnly;
+pub(crate) type Crontab = LinuxOnly;
 
 /// Only on Linux.
 #[derive(Debug, Args)]
@@ -42,6 +43,11 @@ pub(crate) fn run(_: &Run) -> Result<Exit, Failure> {
         "`tenure run` needs Linux: on this system, a command's child processes could escape it, and outlive \
          the lease. Nothing was claimed or run; use a Linux container, or a client library",
     ))
+}
+
+/// Each line would need `tenure run`.
+pub(crate) fn crontab(args: &Crontab) -> Result<Exit, Failure> {
+    run(args)
 }
 
 pub(crate) fn run_internal(_: &[OsString]) -> Option<ExitCode> {

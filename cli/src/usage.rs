@@ -107,7 +107,7 @@ fn nearest_first(error: &mut Error) {
 }
 
 /// Converts a clap error.
-fn to_failure(error: &Error, args: &[OsString]) -> Failure {
+pub(crate) fn to_failure(error: &Error, args: &[OsString]) -> Failure {
     let invalid_arg = context(error, ContextKind::InvalidArg);
     let invalid_value = context(error, ContextKind::InvalidValue);
     match error.source().and_then(|source| source.downcast_ref::<BadValue>()) {
@@ -175,7 +175,7 @@ fn synonym(command: &str) -> Option<String> {
         }
         "lock" => "`tenure run` holds a lock while a command runs; `tenure claim` only takes a free lease",
         "lead" | "elect" => "`tenure run --standby` runs a command as the leader",
-        "cron" => "`tenure run --cron` runs a scheduled job",
+        "cron" => "`tenure crontab` runs a crontab, and `tenure run --cron` one scheduled job",
         "take" | "grab" => "`tenure claim` takes a free lease, and `tenure acquire` waits for a held one",
         "unlock" | "free" | "drop" => "`tenure release` ends a grant",
         _ => return None,

@@ -18,6 +18,8 @@ pub(crate) mod admin_commands;
 pub(crate) mod backup;
 pub(crate) mod ca;
 pub(crate) mod config;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
+pub(crate) mod crontab;
 pub(crate) mod destination;
 pub(crate) mod dev_cluster;
 pub(crate) mod docs;

@@ -60,6 +60,19 @@ pub fn server_frame(text: &str) -> bool {
     true
 }
 
+/// Checks the parser of crontabs. Names must reach every job, and change nothing else.
+pub fn crontab(text: &str) -> bool {
+    let jobs = |text: &str| -> Vec<_> { crontab::parse(text, false).into_iter().flatten().collect() };
+    let before = jobs(text);
+    let after = jobs(&crontab::with_names(text, &before, "cron"));
+    assert_eq!(before.len(), after.len(), "{text}");
+    for (before, after) in before.iter().zip(after) {
+        assert!(after.comment.is_some(), "{text}");
+        assert_eq!(*before, crontab::Job { line: before.line, comment: before.comment.clone(), ..after });
+    }
+    !before.is_empty() || crontab::parse(text, true).iter().any(Result::is_ok)
+}
+
 /// Checks the duration parser.
 pub fn duration(text: &str) -> bool {
     let Ok(duration) = GoDuration::parse(text) else { return false };

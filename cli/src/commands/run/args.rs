@@ -116,6 +116,9 @@ pub(crate) struct Run {
     /// with exit code 0.
     #[arg(help_heading = JOB, long, requires = "cron", conflicts_with = "once_for", conflicts_with_all = NO_CRON)]
     pub(super) repeat: bool,
+    /// Only for `tenure crontab`: see [`super::offer`].
+    #[arg(long, hide = true, requires = "repeat")]
+    pub(super) offer_on_stdin: bool,
     /// With --cron: how late an occurrence may begin. A single run that starts later exits with 0
     /// [default: 1h with --repeat; otherwise no limit].
     #[arg(help_heading = JOB, long, value_name = "TIME", requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::span())]
@@ -210,6 +213,12 @@ impl Run {
             value: self.value.clone(),
             timeout: self.timeout,
         }
+    }
+
+    /// The line that a shell runs: that of `-c`, or the last argument from `tenure crontab`.
+    pub(super) fn shell_line(&self) -> Option<&str> {
+        let of_crontab = self.command.last().filter(|_| self.offer_on_stdin);
+        self.line.as_deref().or_else(|| of_crontab?.to_str())
     }
 
     /// How long to wait for the command's descendants after its exit.

@@ -9,6 +9,7 @@ use tenure_client::Session;
 
 use super::args::Run;
 use super::job::JobRequest;
+use super::offer::Offer;
 use super::wall_ms;
 use crate::commands::lease_commands::millis;
 use crate::exit::Failure;
@@ -20,14 +21,30 @@ pub(super) struct Cron {
     pub(super) session: Option<Session>,
     /// How long the next round sleeps first.
     pub(super) pause: Duration,
-    /// How long to wait for the cluster. `None` with `--repeat`.
+    /// How long to wait for the cluster. `None` for a scheduler.
     pub(super) outage_timeout: Option<Duration>,
+    /// The only occurrence of a child of `tenure crontab`.
+    pub(super) offer: Option<Offer>,
 }
 
 impl Cron {
     /// Reads the wall clock, so it must be called before any wait. The check of the schedule needs no
     /// cluster, so that a mistake shows at once. A run with a key asks for no plan, and gets `None`.
     pub(super) fn of(args: &Run) -> Result<Option<Cron>, Failure> {
+        if args.offer_on_stdin {
+            let offer = Offer::receive()
+                .map_err(|error| Failure::usage(format!("cannot read the offer: {error}")))?;
+            // An offer must not grow old. After a longer outage, the parent gets a new one.
+            let outage_timeout = Some(args.cluster.patience);
+            let request = offer.request.clone();
+            return Ok(Some(Cron {
+                request,
+                session: None,
+                pause: Duration::ZERO,
+                outage_timeout,
+                offer: Some(offer),
+            }));
+        }
         if args.once_for.is_some() {
             return Ok(None);
         }
@@ -47,7 +64,7 @@ impl Cron {
         request.attempts = args.attempts;
         request.retry_after_ms = args.retry_after.map(millis);
         let outage_timeout = (!args.repeat).then(|| args.timeout.unwrap_or(gap));
-        Ok(Some(Cron { request, session: None, pause: Duration::ZERO, outage_timeout }))
+        Ok(Some(Cron { request, session: None, pause: Duration::ZERO, outage_timeout, offer: None }))
     }
 
     /// Waits until an occurrence is due. An outage has already used up `spent` of the timeout.
@@ -57,6 +74,9 @@ impl Cron {
         session: &Session,
         spent: Duration,
     ) -> Result<JobRequest, Failure> {
+        if let Some(Offer { due, plan, .. }) = &self.offer {
+            return JobRequest::scheduled(args, due.key.clone(), &self.request, plan.clone());
+        }
         tokio::time::sleep(std::mem::take(&mut self.pause)).await;
         let within = self
             .outage_timeout

@@ -63,6 +63,7 @@ fn grants<'a>(
         name: lease.name.clone(),
         token: lease.token,
         guardian,
+        is_scheduled: args.cron.is_some(),
     }));
     grants
 }

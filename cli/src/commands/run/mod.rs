@@ -21,7 +21,7 @@
 //! whether another one follows:
 //!
 //! ```text
-//!   args, job, manual, shell_line ─▶ program, failed_start ─▶ outage, cron ─▶ nesting, reuse
+//!   args, job, manual, offer, shell_line ─▶ program, failed_start ─▶ outage, cron ─▶ nesting, reuse
 //!       ─▶ acquisition, held ─▶ environment ─▶ supervisor ─▶ last_line, release ─▶ report
 //! ```
 //!
@@ -63,6 +63,7 @@ mod last_line;
 mod line_signals;
 mod manual;
 mod nesting;
+mod offer;
 mod outage;
 mod pauses;
 mod program;
@@ -92,7 +93,10 @@ use crate::exit::Exit;
 use crate::output::say;
 
 pub(crate) use args::Run;
+pub(crate) use kill_times::TTL_MIN;
+pub(crate) use offer::Offer;
 pub(crate) use runner::run;
+pub(crate) use signals::Signals;
 
 /// The first argument with which this binary starts its helper processes.
 const REAPER: &str = "__reaper";
@@ -142,6 +146,6 @@ fn misused() -> u8 {
 
 /// The wall clock in Unix milliseconds.
 #[allow(clippy::disallowed_types, reason = "it chooses an occurrence; no deadline depends on it")]
-fn wall_ms() -> u64 {
+pub(crate) fn wall_ms() -> u64 {
     millis(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
 }

@@ -4,7 +4,7 @@
 //! The variable has one line of tab-separated fields for each grant:
 //!
 //! ```text
-//!   CLUSTER  NAMESPACE  NAME  TOKEN  GUARDIAN_PID  GUARDIAN_START_TIME
+//!   CLUSTER  NAMESPACE  NAME  TOKEN  GUARDIAN_PID  GUARDIAN_START_TIME  [scheduled]
 //! ```
 //!
 //! A line counts only if its guardian is an ancestor of this process. A process outside the tree
@@ -17,6 +17,7 @@ use super::tree::ProcessId;
 
 /// The name of the variable.
 pub(crate) const HELD: &str = "TENURE_HELD";
+const SCHEDULED: &str = "scheduled";
 
 /// One line of `TENURE_HELD`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub(crate) struct EnclosingGrant {
     pub(crate) token: u64,
     /// All descendants of this process are stopped before the grant ends.
     pub(crate) guardian: ProcessId,
+    /// Whether it belongs to a job with a schedule.
+    pub(crate) is_scheduled: bool,
 }
 
 impl EnclosingGrant {
@@ -48,6 +51,7 @@ impl EnclosingGrant {
                 pid: fields.next()?.parse().ok()?,
                 start_time: fields.next()?.parse().ok()?,
             },
+            is_scheduled: fields.next() == Some(SCHEDULED),
         })
     }
 
@@ -60,8 +64,9 @@ impl EnclosingGrant {
 
 impl fmt::Display for EnclosingGrant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let EnclosingGrant { cluster, namespace, name, token, guardian } = self;
-        write!(f, "{cluster}\t{namespace}\t{name}\t{token}\t{}\t{}", guardian.pid, guardian.start_time)
+        let EnclosingGrant { cluster, namespace, name, token, guardian, is_scheduled } = self;
+        write!(f, "{cluster}\t{namespace}\t{name}\t{token}\t{}\t{}", guardian.pid, guardian.start_time)?;
+        if *is_scheduled { write!(f, "\t{SCHEDULED}") } else { Ok(()) }
     }
 }
 

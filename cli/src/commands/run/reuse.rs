@@ -56,9 +56,10 @@ pub(crate) async fn reuse(
 }
 
 /// A warning if waiting for `lease` would take leases out of name order, and so could deadlock.
+/// The leases of a scheduled job do not count: its scheduler takes them before any other.
 pub(crate) fn order_warning(enclosing: &[EnclosingGrant], lease: &api::wire::Lease) -> Option<String> {
-    let later =
-        enclosing.iter().find(|grant| (&grant.namespace, &grant.name) > (&lease.namespace, &lease.name))?;
+    let mut locks = enclosing.iter().filter(|grant| !grant.is_scheduled);
+    let later = locks.find(|grant| (&grant.namespace, &grant.name) > (&lease.namespace, &lease.name))?;
     let (inner, outer) = (quoted(&lease.name), quoted(&later.name));
     Some(format!(
         "warning: an enclosing run holds {outer}, so this wait can deadlock with a client that takes \

@@ -20,6 +20,7 @@ use super::wire::Program;
 use super::{child, environment, failed_start, outage, program};
 use crate::commands::lease_commands::millis;
 use crate::exit::{Exit, Failure, quoted_list};
+use crate::output::say;
 
 pub(super) fn cannot(error: std::io::Error) -> Failure {
     Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
@@ -57,6 +58,8 @@ pub(super) async fn execute(
         let mut guardian = GuardianHandle::register(process).map_err(cannot)?;
         guardian.ready().await.ok_or_else(|| guardian_failed(args)).map(|id| (guardian, id))
     };
+    let offer = cron.as_ref().and_then(|cron| cron.offer.as_ref());
+    let variables = offer.map(|offer| offer.variables.clone()).unwrap_or_default();
     let process = start()?;
     let relay = Relay::from_env();
     let (mut guardian, mut guardian_id) = ready(process).await?;
@@ -88,7 +91,11 @@ pub(super) async fn execute(
     }
     let cluster = session.cluster().unwrap_or_default();
     let marker = held.marker().map(Guard::grant);
-    let mut environment = environment::variables(args, &cluster, report, marker, guardian_id);
+    if let Some(key) = report.occurrence.as_ref().filter(|_| args.offer_on_stdin) {
+        say(format!("starting {key}"));
+    }
+    let mut environment = Vec::from_iter(variables.into_iter().map(|(name, value)| (name, Some(value))));
+    environment.extend(environment::variables(args, &cluster, report, marker, guardian_id));
     environment.extend(relay.as_ref().map(Relay::variable));
     let program = Program {
         argv: argv.to_vec(),

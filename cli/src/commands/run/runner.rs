@@ -33,6 +33,14 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     }
     Ok(runtime()?.block_on(async {
         match runner.prepare().await {
+            Ok(()) if args.offer_on_stdin => {
+                let exit = runner.repeat().await;
+                // This leaves the queue, and releases what a declined start has won.
+                if let Some(session) = runner.cron.and_then(|cron| cron.session) {
+                    session.close().await;
+                }
+                exit
+            }
             Ok(()) if args.repeat => runner.repeat().await,
             Ok(()) => runner.run_with_retries().await,
             Err(failure) => runner.finish(runner.conclude(Err(failure), Report::default())),
@@ -58,6 +66,10 @@ impl Runner<'_> {
         self.cron = Cron::of(self.args)?;
         args::check(self.args)?;
         self.job = JobRequest::of(self.args)?;
+        // The round reports a missing shell as a failure of the offered occurrence.
+        if self.args.offer_on_stdin {
+            return Ok(());
+        }
         let Err(fault) = program::check(&self.argv[0]) else { return Ok(()) };
         Err(failed_start::report(self.args, self.cron.as_mut(), self.job.as_ref(), &self.argv[0], &fault)
             .await)
@@ -91,6 +103,7 @@ impl Runner<'_> {
                     report.outcome = Outcome::Conflict;
                     result = Ok(self.args.conflict_exit_code.map_or(Exit::Refused, Exit::Command));
                 }
+                Some(_) if self.args.offer_on_stdin => return Exit::Done,
                 Some(_) => continue,
                 None => {}
             }
@@ -102,7 +115,7 @@ impl Runner<'_> {
             if shuts_down {
                 return Exit::Done;
             }
-            if is_final || self.job.is_none() {
+            if is_final || self.job.is_none() || self.args.offer_on_stdin {
                 return exit;
             }
         }

@@ -97,8 +97,8 @@ impl<'a> Supervisor<'a> {
     /// Runs the command until it exits or a lease ends, and then releases the leases.
     pub(crate) async fn run(mut self, program: Program) -> Result<Exit, Failure> {
         self.send_belief();
-        if let Some(line) = &self.args.line {
-            self.guardian.send(&Order::Line(line.clone()));
+        if let Some(line) = self.args.shell_line() {
+            self.guardian.send(&Order::Line(line.to_owned()));
         }
         self.guardian.send(&Order::Start(program));
         let is_empty = self.supervise().await;

@@ -85,6 +85,7 @@ fn main() -> Result<(), Failure> {
     )?;
     put("juju_snapshot", SNAPSHOT.as_bytes())?;
     put("access_file", br#"{"endpoints":["a:1"],"ca":null,"namespace":"n","token":"t"}"#)?;
+    put("crontab", b"A = 'b'\n# tenure: a --ttl 1m\n0 3 * * mon cd /a && b \\%c%d\n@daily root e\n")?;
     Ok(put("duration", b"1h2m3.5s")?)
 }
 

@@ -1,0 +1,85 @@
+//! `tenure crontab`: runs each line of a crontab once in the fleet, as `tenure run --repeat` would.
+//!
+//! ```text
+//!   FILE ─▶ file ─▶ a Line for each job ─▶ scheduler ─▶ a task for each line ─▶ child
+//!            │                              reloads      polls its plan          `tenure run`
+//!            └ options, users
+//! ```
+//!
+//! This process only polls the plans, on one session. A run owns its whole process, and kills all its
+//! descendants at its end. So each due line gets a child, which dies with this process.
+
+mod args;
+mod child;
+mod file;
+mod line;
+mod options;
+mod scheduler;
+mod users;
+
+use serde::Serialize;
+
+pub(crate) use args::Crontab;
+
+use super::run::wall_ms;
+use crate::exit::{Exit, Failure};
+use crate::output::{print, say};
+use crate::times::utc;
+
+/// A row of `--check`.
+#[derive(Serialize)]
+struct NextRun<'a> {
+    name: &'a str,
+    line: usize,
+    zone: &'a str,
+    #[serde(flatten)]
+    next: api::wire::Occurrence,
+}
+
+pub(crate) fn crontab(args: &Crontab) -> Result<Exit, Failure> {
+    if let Some(zone) = &args.zone {
+        server::Schedule::parse("@daily", zone)?;
+    }
+    let bytes = file::read(args)?;
+    if let Some(prefix) = &args.add_names {
+        return add_names(args, &bytes, prefix);
+    }
+    let lines = file::lines(args, &bytes)?;
+    if args.check {
+        return check(args, &lines);
+    }
+    if let Some(user) = &args.user {
+        users::check_current(user)?;
+    }
+    scheduler::run(args, bytes, lines)
+}
+
+fn add_names(args: &Crontab, bytes: &[u8], prefix: &str) -> Result<Exit, Failure> {
+    let text = file::decode(args, bytes)?;
+    let (jobs, faults) = file::jobs(args, text);
+    file::refuse(args, faults)?;
+    let byte_order_mark = &bytes[..bytes.len() - text.len()];
+    let named = crontab::with_names(text, &jobs, prefix.trim_end_matches('/'));
+    let path = args.file.display();
+    // Unlike a rename, this keeps the file's owner and links.
+    std::fs::write(&args.file, [byte_order_mark, named.as_bytes()].concat())
+        .map_err(|error| Failure::usage(format!("cannot write {path}: {error}; use a copy that you own")))?;
+    let count = jobs.iter().filter(|job| job.comment.is_none()).count();
+    say(format!("names added to {path}: {count}. Improve them now: once the file runs, keep its names"));
+    Ok(Exit::Done)
+}
+
+fn check(args: &Crontab, lines: &[line::Line]) -> Result<Exit, Failure> {
+    let mut runs = Vec::new();
+    for line in lines {
+        let next = line.schedule.after(wall_ms()).next().unwrap_or_default();
+        runs.push(NextRun { name: &line.name, line: line.number, zone: line.zone(), next });
+    }
+    let row = |run: &NextRun<'_>| {
+        let time = utc(run.next.scheduled_at_ms);
+        vec![run.name.to_owned(), run.line.to_string(), run.next.key.clone(), run.zone.to_owned(), time]
+    };
+    let rows: Vec<_> = runs.iter().map(row).collect();
+    print(args.json.format(), &["NAME", "LINE", "NEXT RUN", "ZONE", "TIME"], &rows, &runs)?;
+    Ok(Exit::Done)
+}

@@ -1,0 +1,7 @@
+//! A crontab.
+
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|text: &str| {
+    fuzz::crontab(text);
+});
