@@ -79,6 +79,21 @@ class Package(Case):
         sh("dpkg --purge tenure")
         self.assertEqual(sh("find /etc /usr /var -name '*tenure*'"), "")
 
+    def test_crontab_runs_as_its_user(self) -> None:
+        sh = self.machine
+        self.first_lease()
+        sh(f"{OPERATOR}tenure token create cron --role app -n prod --access-file /srv/cron.json")
+        sh("useradd --create-home deploy; echo 'CRON_TZ=UTC\n@yearly pwd; id -un' >/srv/jobs")
+        sh("tenure crontab /srv/jobs --add-names cron")
+        sh("install -m 600 -o deploy /srv/jobs /etc/tenure-crontab/deploy")
+        sh("install -m 600 -o deploy /srv/cron.json /etc/tenure-crontab/deploy.json")
+        sh("systemctl enable --now tenure-crontab@deploy")
+        sh.until(f"{OPERATOR}tenure jobs cron/pwd -n prod --run")
+        log = "journalctl --unit tenure-crontab@deploy --output cat"
+        sh.until(f"{log} | grep 'cron/pwd: deploy'")
+        self.assertIn("cron/pwd: /home/deploy", sh(log))
+        sh("dpkg --remove tenure; ! systemctl is-active tenure-crontab@deploy")
+
     def test_service_is_confined(self) -> None:
         sh = self.machine
         is_held = self.first_lease()
