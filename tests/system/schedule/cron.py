@@ -83,8 +83,8 @@ def start_daemon(stack: contextlib.ExitStack, folder: Path, start: datetime, log
 
 
 def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal) -> None:
-    line = LINE.search((ROOT / "docs/guide/jobs.md").read_text())
-    assert line, f"docs/guide/jobs.md has no crontab line that matches {LINE.pattern}"
+    line = LINE.search((ROOT / "docs/reference/crontab.md").read_text())
+    assert line, f"docs/reference/crontab.md has no line that matches {LINE.pattern}"
     due = datetime.combine(DUE, time(int(line["hour"]), int(line["minute"])))
     key = due.isoformat(timespec="minutes")
     start = due.replace(tzinfo=ZoneInfo(line["zone"])) - LEAD

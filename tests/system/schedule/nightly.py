@@ -45,8 +45,8 @@ class Nightly:
         )
         self.register(self.cron, (due - timedelta(days=1)).timestamp())
 
-    def register(self, cron: str, since: float) -> None:
-        job = {"namespace": self.namespace, "name": NAME, "cron": cron, "zone": "UTC"}
+    def register(self, cron: str, since: float, name: str = NAME) -> None:
+        job = {"namespace": self.namespace, "name": name, "cron": cron, "zone": "UTC"}
         job_since = job | {"now_ms": int(since * 1_000)}
         until(
             "the registration",
@@ -66,12 +66,12 @@ class Nightly:
     def starts(self) -> list[float]:
         return [float(line) for line in self.lines("starts")]
 
-    def record(self) -> Json:
+    def record(self, name: str = NAME) -> Json:
         jobs: list[Json] = self._member.ask(f"/v1/jobs/records?namespace={self.namespace}")["jobs"]
-        return jobs[0]
+        return next(job for job in jobs if job["name"] == name)
 
-    def states(self) -> list[str]:
-        return [attempt["state"] for attempt in reversed(self.record()["attempts"])]
+    def states(self, name: str = NAME) -> list[str]:
+        return [attempt["state"] for attempt in reversed(self.record(name)["attempts"])]
 
     def waiters(self) -> int:
         queues = self._member.ask(f"/v1/queues?namespace={self.namespace}")["queues"]
