@@ -192,6 +192,12 @@ def test_bad_file_is_refused(stack: contextlib.ExitStack, text: str, cause: str)
     assert result.returncode == 2 and cause in result.stderr, result.stderr
 
 
+def test_wrapper_that_this_machine_lacks_is_no_user(stack: contextlib.ExitStack) -> None:
+    file = new_folder(stack) / "crontab"
+    file.write_text("PATH=/nowhere\n" + line("rotate", "@daily", "sudo /usr/sbin/logrotate"))
+    assert run_tenure("crontab", file, "--zone=UTC", "--check").startswith("rotate\t3\t")
+
+
 def test_names_are_added_to_one_users_lines(stack: contextlib.ExitStack) -> None:
     file = new_folder(stack) / "crontab"
     file.write_bytes(b"\xef\xbb\xbf0 3 * * * app bin/dump.sh\r\n@reboot root true")

@@ -9,8 +9,9 @@ use crate::exit::{Failure, quoted};
 
 /// A word before one of these is a user, even if this machine does not know that user.
 const SHELL_WORDS: [&str; 5] = ["cd ", "test -", "[ ", "if ", "command -"];
-/// The words that begin a command without being programs.
-const BUILT_INS: &str = "builtin cd command eval exec if set source time until while";
+/// These begin a command, even if this machine has no such program.
+const COMMANDS: &str = "builtin cd chronic command doas eval exec flock if ionice nice node perl php python \
+     python3 ruby set source sudo time until while";
 
 /// This machine's local users, with their ids.
 fn local_users() -> BTreeMap<String, u32> {
@@ -35,7 +36,7 @@ pub(super) fn find_column(path: &Path, jobs: &[Job]) -> Option<Fault> {
         let precedes_program = rest.split_whitespace().take(1).any(|it| it.contains("bin/"));
         let is_likely = is_name
             && !rest.starts_with('-')
-            && !BUILT_INS.split(' ').any(|it| it == first)
+            && !COMMANDS.split(' ').any(|it| it == first)
             && match (users.contains_key(first), is_program(first, job)) {
                 (true, true) => precedes_shell,
                 (true, false) => true,
