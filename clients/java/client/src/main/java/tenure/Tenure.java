@@ -73,6 +73,23 @@ public final class Tenure implements AutoCloseable {
     return new Builder();
   }
 
+  /**
+   * Makes a valid name from parts that may be any text, such as the data of a request.
+   *
+   * <pre>{@code
+   * leaseName("billing", "account", "7") // billing/account/7
+   * leaseName("billing", "page", "a/b")  // billing/page/a-b~c14cddc033f64b9dea80ea675cf280a0
+   * }</pre>
+   *
+   * <p>It joins the parts with slashes. A part stays if it has 1 to 64 visible ASCII characters,
+   * without {@code /} or {@code ~}, and is not {@code .} or {@code ..}. Any other part becomes its
+   * readable start and a hash. Different parts give different names, and the clients of all
+   * languages give the same name.
+   */
+  public static String leaseName(String first, String... rest) {
+    return Naming.leaseName(first, rest);
+  }
+
   /** Returns the namespace of this client's leases. */
   public String namespace() {
     return session.namespace();
