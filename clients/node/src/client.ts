@@ -10,6 +10,7 @@ import { lockAll } from "./leases/group.js";
 import { HeldLease } from "./leases/held-lease.js";
 import type { Keeper } from "./leases/keeper.js";
 import { lock } from "./leases/lock.js";
+import { throwNotAcquired } from "./leases/not-acquired.js";
 import { Session } from "./leases/session.js";
 import { watch } from "./leases/watch.js";
 import { runUnder } from "./leases/with-lock.js";
@@ -71,7 +72,8 @@ export class Client implements AsyncDisposable {
 
   /**
    * Locks a lease, runs `work`, and releases the lease. Rejects with the error of `work`, or else
-   * with a `LeaseLostError` if the lease was lost.
+   * with a `LeaseLostError` if the lease was lost. `isNotAcquired` and `isBusy` recognize a failure
+   * to take the lease.
    *
    * `close()` aborts `lease.signal`, and keeps the lease while `work` runs. A work that has read
    * `lease.signal` or `lease.ending` may have stopped early, so the call then rejects too.
@@ -89,7 +91,11 @@ export class Client implements AsyncDisposable {
 
   /** Waits for up to 16 leases, and returns all or none. Overlapping calls do not deadlock. */
   lockAll(names: readonly string[], options: LeaseOptions = {}): Promise<LeaseGroup> {
-    return this.session.call(() => lockAll(this.session, names, parseTerms(options)));
+    return this.session.call(() =>
+      lockAll(this.session, names, parseTerms(options)).catch((error: unknown) =>
+        throwNotAcquired(error, options.signal),
+      ),
+    );
   }
 
   /** Takes up to 16 leases in one step if all are free, or returns null. Needs cluster version 3. */
@@ -268,7 +274,9 @@ export class Client implements AsyncDisposable {
   }
 
   private take(name: string, options: LockOptions): Promise<Keeper> {
-    return lock(this.session, parseName("name", name), parseTerms(options, "slots"));
+    return lock(this.session, parseName("name", name), parseTerms(options, "slots")).catch(
+      (error: unknown) => throwNotAcquired(error, options.signal),
+    );
   }
 
   /** `query` is a function, so that a wrong argument rejects the call instead of throwing. */

@@ -16,6 +16,7 @@ export {
 } from "./errors.js";
 export { occurrenceKey } from "./jobs/keys.js";
 export type { Job, Lease, LeaseGroup, ReleaseOptions, ScheduledJob, Work } from "./lease.js";
+export { isBusy, isNotAcquired } from "./leases/not-acquired.js";
 export type { LeaseEvent, LeaseState, Problem, Schemas } from "./messages.js";
 export type {
   CallOptions,
@@ -35,3 +36,4 @@ export type {
   WatchOptions,
 } from "./options.js";
 export type { Health, Leader, OccurrenceResult, OnceResult } from "./results.js";
+export { leaseName } from "./settings/naming.js";

@@ -5,6 +5,7 @@ import { Cancellation } from "../leases/cancellation.js";
 import { HeldLease } from "../leases/held-lease.js";
 import type { Keeper } from "../leases/keeper.js";
 import { enclose } from "../leases/nesting.js";
+import { noteThrownByWork } from "../leases/not-acquired.js";
 import { watch } from "../leases/watch.js";
 import type { Schemas } from "../messages.js";
 import { now, sleepUntil } from "../runtime/clock.js";
@@ -45,6 +46,7 @@ export class Term {
       const result = await enclose(this.keeper, work, this.lease);
       if (!this.#wasCancelled()) return { outcome: "returned", result };
     } catch (error) {
+      noteThrownByWork(error);
       const hasFailed = !signal.aborted || !this.#isCancellation(error);
       if (hasFailed) this.#logFailure(error);
       if (!this.#wasCancelled())

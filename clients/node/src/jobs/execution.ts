@@ -6,6 +6,7 @@ import { Cancellation } from "../leases/cancellation.js";
 import { HeldLease } from "../leases/held-lease.js";
 import type { Keeper } from "../leases/keeper.js";
 import { enclose } from "../leases/nesting.js";
+import { noteThrownByWork } from "../leases/not-acquired.js";
 import type { Session } from "../leases/session.js";
 import { Scope } from "../runtime/scope.js";
 import { isAbort, isError, unwrapLoss } from "../runtime/thrown.js";
@@ -83,6 +84,7 @@ export async function execute<T>(
     if (wasCancelled()) throw signal.reason;
     return { outcome: "succeeded", result };
   } catch (error) {
+    noteThrownByWork(error);
     const reason: unknown = signal.reason;
     if (reason instanceof TimedOutError && reason !== cancellation.reason) {
       if (error !== reason && !isAbort(error)) reason.cause = error;

@@ -10,6 +10,7 @@ import { Cancellation } from "./cancellation.js";
 import { HeldLease, throwIfLost } from "./held-lease.js";
 import type { Keeper } from "./keeper.js";
 import { enclose, isSupervised } from "./nesting.js";
+import { noteThrownByWork } from "./not-acquired.js";
 import type { Session } from "./session.js";
 
 /** Takes a lease, runs `work`, and then gives up the lease. */
@@ -29,6 +30,7 @@ export async function runUnder<T>(
     const callback = Promise.resolve().then(() => runCallback(keeper, closing, work));
     result = await session.supervise(callback);
   } catch (error) {
+    noteThrownByWork(error);
     await keeper.giveUp().catch(() => {}); // The callback's error takes precedence.
     if (closing.aborted) await session.delayRejection();
     throw unwrapLoss(error);
