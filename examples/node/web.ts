@@ -2,9 +2,10 @@
 // Usage: DATABASE_URL=… PORT=8080 node build/web.js. The schema is in ../web.sql.
 
 import { type IncomingMessage, createServer } from "node:http";
+import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
-import { type Lease, open } from "tenure-client";
+import { type Lease, leaseName, open } from "tenure-client";
 
 const database = new pg.Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
 database.on("error", (error) => console.error(`an idle connection broke: ${error.message}`));
@@ -24,8 +25,9 @@ async function report({ token }: Lease, key: string): Promise<void> {
 }
 
 async function charge(account: string): Promise<number> {
+  const name = leaseName("billing", "account", account);
   try {
-    await client.withLock(`billing/account/${account}`, { timeoutMs: 30_000 }, ({ token }) =>
+    await client.withLock(name, { timeoutMs: 30_000 }, ({ token }) =>
       database.query("INSERT INTO charges VALUES ($1, $2)", [account, token]),
     );
     return 200;
@@ -37,7 +39,9 @@ async function charge(account: string): Promise<number> {
 
 async function route({ method, url = "" }: IncomingMessage): Promise<number> {
   if (url === "/healthz") return election.health().healthy ? 200 : 503;
-  if (method === "POST" && url.startsWith("/charge/")) return charge(url.slice("/charge/".length));
+  const segment = /^\/charge\/([^?]*)/.exec(url)?.[1];
+  // Unlike decodeURIComponent, unescape does not throw on a malformed escape.
+  if (method === "POST" && segment !== undefined) return charge(unescape(segment));
   return 404;
 }
 

@@ -45,7 +45,8 @@ func (s service) charge(w http.ResponseWriter, r *http.Request) {
 		_, err := s.db.Exec("INSERT INTO charges VALUES ($1, $2)", account, lease.Token())
 		return err
 	}
-	err := s.client.Do(r.Context(), "billing/account/"+account, work, tenure.WithTimeout(30*time.Second))
+	name := tenure.LeaseName("billing", "account", account)
+	err := s.client.Do(r.Context(), name, work, tenure.WithTimeout(30*time.Second))
 	if err != nil {
 		log.Printf("the charge of %s failed: %v", account, err)
 		w.WriteHeader(http.StatusServiceUnavailable)

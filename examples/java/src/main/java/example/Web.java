@@ -61,7 +61,8 @@ public class Web {
 
   @PostMapping("/charge/{account}")
   public ResponseEntity<Void> charge(@PathVariable String account) throws InterruptedException {
-    try (Lease lease = tenure.lock("billing/account/" + account, Duration.ofSeconds(30))) {
+    String name = Tenure.leaseName("billing", "account", account);
+    try (Lease lease = tenure.lock(name, Duration.ofSeconds(30))) {
       database.update("INSERT INTO charges VALUES (?, ?)", account, lease.token());
       return ResponseEntity.ok().build();
     } catch (TenureException | DataAccessException error) {
