@@ -1,20 +1,19 @@
-"""The client for Tenure, a lease service. This is the asyncio API; `tenure.sync` is for threads.
+"""The client for Tenure, a lease service. `Service` has a program's leaders, jobs and locks:
 
-    async with tenure.connect("localhost:7400") as session:
-        async with session.hold("db/primary", timeout=5) as guard:
-            await guard.run(work(guard.token))
+    service = tenure.Service("billing")
 
-The session extends the lease until the block ends. If the lease is lost, `run` cancels the work
-and raises LeaseLost.
+    with service.lock("account", account, timeout=5) as guard:
+        debit(account, guard.token)
 
-For a leader, use `session.election(name).lead(work, restart_after=5)`. For a job, use
-`session.schedule`. A service gets its session from `open`, which starts without the cluster.
+Sessions have all other calls, such as pools and reads: `connect` and `open` for asyncio, and
+`tenure.sync` for threads.
 
 A process can be paused at any moment. So show `guard.token` to the protected resource
 before the first read. The resource must reject tokens below the highest one that it has seen.
 
 Each part imports only those below it, and each folder's `__init__.py` lists its modules:
     testing                a temporary server and fake guards, for a program's tests
+    service                leaders, jobs and locks with their start and stop, over one session
     sync                   the blocking API
     session, election      the public calls; `lifecycle` and `state` start and close a session
     elections, scheduling  work under a lease: terms, and jobs
@@ -32,6 +31,7 @@ Each part imports only those below it, and each folder's `__init__.py` lists its
 from . import compat, sync
 from . import tls as tls
 from .belief import Lost
+from .configuration.naming import lease_name
 from .election import Election
 from .guard import Guard, Guards
 from .leadership import Health
@@ -39,10 +39,12 @@ from .leases.threads import in_thread
 from .observe import Leader
 from .outcome import (
     BadCall,
+    Busy,
     Done,
     Interrupted,
     LeaseLost,
     NestedHold,
+    NotAcquired,
     OtherCluster,
     Refused,
     TenureError,
@@ -64,6 +66,7 @@ from .results import (
     Waiter,
 )
 from .scheduling.occurrence import occurrence_key
+from .service import Service
 from .session import Session, connect
 from .session import open as open
 from .watch import Event, Watcher
@@ -73,6 +76,7 @@ compat.install_aliases()
 # Without `open`, so that `import *` does not hide the built-in function.
 __all__ = [
     "BadCall",
+    "Busy",
     "Cooldown",
     "Done",
     "Election",
@@ -91,11 +95,13 @@ __all__ = [
     "LeaseQueue",
     "Lost",
     "NestedHold",
+    "NotAcquired",
     "OtherCluster",
     "Pin",
     "PoolQueue",
     "Refused",
     "Revocation",
+    "Service",
     "Session",
     "TenureError",
     "TokenCheck",
@@ -105,6 +111,7 @@ __all__ = [
     "Watcher",
     "connect",
     "in_thread",
+    "lease_name",
     "occurrence_key",
     "sync",
 ]

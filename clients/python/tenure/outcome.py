@@ -141,6 +141,53 @@ class Unknown(TenureError):
         self.last = last
 
 
+class NotAcquired(TenureError):
+    """A lock of a `Service` was not taken, so its block has not started. Trying again is safe.
+
+    The exception also has the class of its cause: Refused, Unavailable, Unknown or OtherCluster."""
+
+
+class Busy(NotAcquired, Refused):
+    """Another caller has held the lock for the whole timeout."""
+
+
+class LockRefused(NotAcquired, Refused):
+    """The cluster has refused the lock for another reason, such as a wrong credential."""
+
+
+class LockUnavailable(NotAcquired, Unavailable):
+    """The cluster was not reached in time, or the process is stopping."""
+
+
+class LockUnknown(NotAcquired, Unknown):
+    """The cluster has not responded in time. The session releases a late grant."""
+
+
+class LockInOtherCluster(NotAcquired, OtherCluster):
+    """The endpoints belong to another cluster now."""
+
+
+_NOT_ACQUIRED: dict[type[TenureError], type[NotAcquired]] = {
+    Refused: LockRefused,
+    Unavailable: LockUnavailable,
+    Unknown: LockUnknown,
+    OtherCluster: LockInOtherCluster,
+}
+#: The refusals of a lease that is held, or has earlier waiters.
+BUSY = frozenset(("held", "queued", "still_held"))
+
+
+def not_acquired(error: TenureError) -> TenureError | None:
+    """A copy of a lock's error that is also NotAcquired. None for a mistake of the program, such
+    as BadCall or NestedHold, which no retry would cure."""
+    if (kind := _NOT_ACQUIRED.get(type(error))) is None:
+        return None
+    is_busy = isinstance(error, Refused) and error.code in BUSY
+    copy = _unpickle(Busy if is_busy else kind, error.args)
+    vars(copy).update(vars(error))
+    return copy
+
+
 REFUSED = frozenset(
     (
         "held cooldown queued stale_token lost ending not_yours full version conflict not_waiting "

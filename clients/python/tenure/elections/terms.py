@@ -26,7 +26,6 @@ from ..outcome import (
 )
 from ..runtime import timers
 from ..runtime.cancel import CancelScope
-from ..runtime.clock import SECOND
 from .changes import report_changes
 
 #: How long a closing session waits for work to end, in seconds.
@@ -68,8 +67,7 @@ class Term:
         """The seconds since the lease was lost. Thread-safe."""
         if self._grant.is_given_up and not self.is_cancelled:
             return 0.0  # The work has released the lease itself, and may continue.
-        lost_at = self._grant.ended_at or self._grant.safe_until
-        return max(0, self._grant.channel.clock.now() - lost_at) / SECOND
+        return self._grant.overrun()
 
     async def end(self) -> None:
         """Releases the lease. After a failure, the session continues to release it."""

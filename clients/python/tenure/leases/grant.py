@@ -97,6 +97,10 @@ class Grant:
         """The seconds until `safe_until`, or zero if the grant is over."""
         return 0.0 if self.lost() else self.belief.remaining(self.channel.clock.now()) / SECOND
 
+    def overrun(self) -> float:
+        """The seconds since the belief has ended, or zero. Thread-safe."""
+        return max(0, self.channel.clock.now() - (self.ended_at or self.safe_until)) / SECOND
+
     def error(self, lost: Lost) -> LeaseLost:
         """The exception that reports a loss."""
         was_stalled = lost.why == "unheard" and self._extend_started < self._extend_at()

@@ -26,6 +26,8 @@ _mask = threading.local()
 #: Called by the signal handler, in the main thread. Set while a session of `tenure.sync` is open.
 #: Returns whether the main thread must exit now.
 stop_threads: Callable[[], bool] | None = None
+#: Called before that. True if a `Service` first ends its work, and then repeats the signal.
+postpone: Callable[[], bool] | None = None
 
 
 class Termination:
@@ -96,6 +98,8 @@ def uninstall_if_unused() -> None:
 
 
 def _on_signal(number: int, _frame: FrameType | None) -> None:
+    if postpone is not None and postpone():
+        return
     _restore()
     running = [one for one in _open if one.is_running()]
     for one in running:

@@ -16,6 +16,7 @@ Modules:
     exchange               the attempts that it sends for them
     pool, connection       their connections
     green                  reaches a thread, or a greenlet of gevent
+    awaiting               a lock of this API for a coroutine on another loop
     runner                 the background thread and its event loop
     deadline               ends a call at its deadline if that thread is stuck
     interrupt              raises an exception in a thread, to cancel its work

@@ -9,8 +9,8 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, TypeVar
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from typing import Any, Generic, TypeVar
 
 from ..connections.call import DEADLINE_SECONDS
 from ..connections.failover import CLOSED, inherited
@@ -42,6 +42,37 @@ def reject_event_loop() -> None:
         "this call of tenure.sync would block the running event loop: "
         "use `async with tenure.connect(...)` here, or move the code to asyncio.to_thread"
     )
+
+
+class Call(Generic[Result]):
+    """The task of one call. Its methods run on the session's loop."""
+
+    def __init__(
+        self,
+        work: Callable[[], Coroutine[Any, Any, Result]],
+        on_end: Callable[[asyncio.Task[Result]], None],
+        discard: Callable[[Result], None] | None,
+        is_release: bool,
+    ) -> None:
+        self._work, self._on_end, self._discard = work, on_end, discard
+        self._is_release = is_release
+        self.task: asyncio.Task[Result] | None = None
+
+    def begin(self) -> None:
+        """Starts the work."""
+        self.task = asyncio.create_task(self._work())
+        self.task.add_done_callback(self._on_end)
+
+    def abandon(self) -> None:
+        """The caller no longer waits."""
+        if self.task is not None:
+            self.task.add_done_callback(self._drop_result)
+            if not self._is_release:
+                self.task.cancel()
+
+    def _drop_result(self, ended: asyncio.Task[Result]) -> None:
+        if not ended.cancelled() and ended.exception() is None and self._discard is not None:
+            self._discard(ended.result())
 
 
 class Runner:
@@ -92,27 +123,12 @@ class Runner:
         reject_event_loop()
         thread, caller = self._start(), green.caller()
         finished: green.Mailbox[asyncio.Task[Result]] = green.Mailbox()
-        task: asyncio.Task[Result] | None = None
-
-        def begin() -> None:
-            nonlocal task
-            task = asyncio.create_task(self._serve(work, caller, connects and not is_release))
-            task.add_done_callback(finished.put)
-
-        def drop_result(ended: asyncio.Task[Result]) -> None:
-            if not ended.cancelled() and ended.exception() is None and discard is not None:
-                discard(ended.result())
-
-        def abandon() -> None:
-            if task is not None:
-                task.add_done_callback(drop_result)
-                if not is_release:
-                    task.cancel()
-
+        connects = connects and not is_release
+        call = Call(lambda: self._serve(work, caller, connects), finished.put, discard, is_release)
         deadline = Deadline(limit, self.soon)
         try:
             self._mailboxes.add(finished)
-            self.soon(begin)
+            self.soon(call.begin)
             while True:
                 # A greenlet that waits here survives a fork, but the thread does not.
                 is_alive = thread.is_alive() and not self.is_inherited()
@@ -126,12 +142,12 @@ class Runner:
                 if deadline.is_missed():
                     break
         except BaseException:
-            self.soon(abandon)
+            self.soon(call.abandon)
             raise
         finally:
             self._mailboxes.discard(finished)
         # In this order, a session that has never connected cannot send the call any more.
-        self.soon(abandon)
+        self.soon(call.abandon)
         may_take_effect = not is_read and self.session._channel.links.has_connected
         raise deadline.error(thread, may_take_effect)
 
@@ -171,6 +187,15 @@ class Runner:
         if thread is not None and thread is self._closer and not self._is_working(thread):
             self.close()
 
+    def stop_jobs(self) -> None:
+        """Cancels each job after its `finish_within`, and starts no more. Does not wait."""
+
+        def stop() -> None:
+            for state in self.session._own_states():
+                state.stop_jobs()
+
+        self.soon(stop)
+
     def close(self) -> None:
         """Closes the session, and ends the thread."""
         if self.is_inherited():
@@ -181,7 +206,7 @@ class Runner:
         is_working = self._is_working(closer) or self._stop_own_blocks(closer)
         if is_working:
             self._closer = closer
-        self.soon(self._stop_jobs)
+        self.stop_jobs()
         for leadership in self._leaders.copy():
             leadership.stop()
         if is_working:
@@ -204,10 +229,6 @@ class Runner:
         # Work under a lease must receive its cancellation promptly, and the main thread its signals.
         is_urgent = blocks.enclosing_grants() or caller is threading.main_thread()
         return WAKE_SECONDS if is_urgent else seconds
-
-    def _stop_jobs(self) -> None:
-        for state in self.session._own_states():
-            state.stop_jobs()
 
     def _is_finishing(self) -> bool:
         return any(state.is_finishing() for state in self.session._own_states())

@@ -13,6 +13,7 @@ Modules:
     process  starts a temporary one
     shared   names the one in TENURE_TEST_SERVER
     firing   runs a scheduled job now
+    local    lets a service work without a server
     fakes    guards that need no server
 """
 
@@ -22,9 +23,18 @@ from collections.abc import Iterator
 from ..configuration import access, tls
 from .fakes import FakeGuard, FakeGuards, FakeSyncGuard, FakeSyncGuards
 from .firing import FiredRun
+from .local import without_server
 from .server import Server
 
-__all__ = ["FakeGuard", "FakeGuards", "FakeSyncGuard", "FakeSyncGuards", "FiredRun", "Server"]
+__all__ = [
+    "FakeGuard",
+    "FakeGuards",
+    "FakeSyncGuard",
+    "FakeSyncGuards",
+    "FiredRun",
+    "Server",
+    "without_server",
+]
 
 if importlib.util.find_spec("pytest"):
     import pytest
@@ -40,3 +50,10 @@ if importlib.util.find_spec("pytest"):
                 monkeypatch.delenv(name, raising=False)
             monkeypatch.delenv(access.VARIABLE, raising=False)
             yield server
+
+    @pytest.fixture
+    def without_tenure_server() -> Iterator[None]:
+        """Each `Service` starts no leader or job, and has locks within this process. A test that
+        also has `tenure_server` uses that server."""
+        with without_server():
+            yield

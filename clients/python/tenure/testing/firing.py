@@ -1,13 +1,18 @@
 """Requests a run of a scheduled job, and waits for its end."""
 
+import asyncio
+import contextlib
 import time
 import urllib.parse
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ..outcome import Refused
 from ..results import Fields
+from ..runtime.fork import process
 from ..runtime.native import monotonic
+from ..service.replica import Replica
+from ..service.service import job_owners
 
 POLL_SECONDS = 0.05
 #: An attempt is `lost` from the end of its lease until its report, which gets this many seconds.
@@ -26,12 +31,32 @@ class FiredRun:
     reason: str | None
 
 
+@contextlib.contextmanager
+def running_job(name: str, loop: asyncio.AbstractEventLoop | None) -> Iterator[Replica | None]:
+    """If a service has this job, the job runs during the block, in the replica that it yields."""
+    if (service := job_owners.get(name)) is None:
+        yield None
+    elif (replica := service._replicas.get(process())) and replica.is_started:
+        yield replica
+    else:
+        replica = Replica(service._new_session())
+        replica.start(None, loop)
+        try:
+            replica.add(service._tasks[name][1])
+            yield replica
+        finally:
+            replica.stop()
+
+
 class Firing:
     """One call of `Server.fire`. `job` has the fields `namespace` and `name`."""
 
-    def __init__(self, request: Callable[..., Fields], job: Fields, timeout: float) -> None:
+    def __init__(
+        self, request: Callable[..., Fields], job: Fields, timeout: float, replica: Replica | None
+    ) -> None:
         self._request = request
         self._job = job
+        self._tasks = replica.tasks if replica else []
         self._timeout = timeout
         self._ends = monotonic() + timeout
 
@@ -53,7 +78,10 @@ class Firing:
             except Refused as refusal:
                 if refusal.code != "not_found":
                     raise
-            self._pause("is not registered: call `schedule` in another task or thread")
+            self._pause(
+                "is not registered: call `schedule` in another task or thread"
+                + (f", or name a service's job: {', '.join(job_owners)}" if job_owners else "")
+            )
 
     def _read(self, key: str) -> FiredRun | None:
         page = self._request("GET", f"/v1/jobs/records?{urllib.parse.urlencode(self._job)}")
@@ -64,6 +92,9 @@ class Firing:
         return None
 
     def _pause(self, problem: str) -> None:
+        for task in self._tasks:
+            if task.name == self._job["name"] and task.failure is not None:
+                raise task.failure
         if monotonic() >= self._ends:
             raise TimeoutError(
                 f"after {self._timeout:g} s, the job {self._job['name']!r} in namespace "

@@ -16,7 +16,7 @@ from ..outcome import TenureError, refusal
 from ..results import Fields
 from ..session import Session
 from . import shared
-from .firing import FiredRun, Firing
+from .firing import FiredRun, Firing, running_job
 from .process import TIMEOUT_SECONDS, ServerProcess
 
 
@@ -84,19 +84,19 @@ class Server:
         self, name: str, *, namespace: str | None = None, timeout: Duration = TIMEOUT_SECONDS
     ) -> FiredRun:
         """Runs a scheduled job now, and returns how its first attempt has ended. It waits for the
-        program's call of `schedule`. Raises TimeoutError if all that takes more than `timeout`."""
+        program's call of `schedule`. Raises TimeoutError if all that takes more than `timeout`.
+
+        The job of a `Service` needs no start of the service. Its name includes the prefix."""
         if asyncio._get_running_loop() is not None:
             raise RuntimeError("fire would block the event loop: use `await server.fire_async(…)`")
-        if self._process is not None and self._process.is_stopped:
-            raise RuntimeError(f"{name!r} was not fired: the server is stopped; call resume")
-        job = {"namespace": self.namespace if namespace is None else namespace, "name": name}
-        return Firing(self._request, job, seconds("timeout", timeout)).run()
+        return self._fire(name, namespace, timeout, None)
 
     async def fire_async(
         self, name: str, *, namespace: str | None = None, timeout: Duration = TIMEOUT_SECONDS
     ) -> FiredRun:
         """`fire` for async tests."""
-        return await asyncio.to_thread(self.fire, name, namespace=namespace, timeout=timeout)
+        loop = asyncio.get_running_loop()
+        return await asyncio.to_thread(self._fire, name, namespace, timeout, loop)
 
     def stop(self) -> None:
         """Freezes the server, as in an outage. Connections stay open, and get no responses. Raises
@@ -125,6 +125,21 @@ class Server:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _fire(
+        self,
+        name: str,
+        namespace: str | None,
+        timeout: Duration,
+        loop: asyncio.AbstractEventLoop | None,
+    ) -> FiredRun:
+        if self._process is not None and self._process.is_stopped:
+            raise RuntimeError(f"{name!r} was not fired: the server is stopped; call resume")
+        with running_job(name, loop) as replica:
+            if namespace is None:
+                namespace = replica.session.namespace if replica else self.namespace
+            job = {"namespace": namespace, "name": name}
+            return Firing(self._request, job, seconds("timeout", timeout), replica).run()
 
     def _end_redirection(self) -> None:
         for listener in self._kit.listeners:

@@ -1,0 +1,59 @@
+"""One call of a leader's or a job's function, which may be async."""
+
+import contextlib
+import inspect
+import sys
+from collections.abc import Awaitable, Callable, Iterator
+
+from ..configuration.arguments import check_parameters
+from ..sync import Guard, shutdown
+from .coroutines import AsyncCall, Loop
+from .hosts import django_database
+
+Work = Callable[[Guard], object]
+
+
+def check_work(decorator: str, work: object) -> None:
+    """Rejects a function that could never do its work. Its first call may be hours away."""
+    if not callable(work):
+        raise TypeError(f"{decorator} decorates a function, not a {type(work).__name__}")
+    if inspect.isgeneratorfunction(work) or inspect.isasyncgenfunction(work):
+        raise TypeError(f"{decorator} would not run a generator's body: remove its yield")
+    check_parameters(decorator, work)
+
+
+def call(work: Work, guard: Guard, loop: Loop) -> None:
+    """Returns when the work has ended. Its own `sys.exit(0)` counts as a return."""
+    _recycle_connections()
+    try:
+        started = work(guard)
+        if inspect.isawaitable(started):
+            AsyncCall(loop.get(), _with_recycled_connections(started), guard).run()
+    except SystemExit as error:
+        # No signal handler runs in this thread, so only a shutdown raises this from outside.
+        if error.code not in (None, 0) or shutdown.is_stopping():
+            raise
+    _recycle_connections()
+
+
+@contextlib.contextmanager
+def closing_connections() -> Iterator[None]:
+    """Surrounds a term or a run. The thread may then be idle for days."""
+    try:
+        yield
+    finally:
+        if database := django_database():
+            database.connections.close_all()
+
+
+# Django does this only around requests. Without it, a broken connection would stay for ever.
+def _recycle_connections() -> None:
+    if database := django_database():
+        database.close_old_connections()
+
+
+# Django's async calls have their connections in a thread of asgiref.
+async def _with_recycled_connections(work: Awaitable[object]) -> None:
+    if django_database() and (asgiref := sys.modules.get("asgiref.sync")):
+        await asgiref.sync_to_async(_recycle_connections)()
+    await work

@@ -1,0 +1,133 @@
+"""The block of one lock, for `with` and `async with`."""
+
+import asyncio
+import logging
+import threading
+from collections.abc import Callable
+from types import TracebackType
+
+from ..leases import blocks
+from ..outcome import Busy, Refused, TenureError, Unavailable, not_acquired
+from ..runtime import native, terminate
+from ..sync import Guard, Session, awaiting
+from .spans import span
+
+#: The shortest time between two warnings about refused locks, in seconds.
+WARNING_SECONDS = 60.0
+
+_log = logging.getLogger("tenure")
+
+
+class Locks:
+    """Takes the locks of one process, and knows the open ones. Durations are in seconds."""
+
+    def __init__(self, session: Session) -> None:
+        #: The locks that are awaited or held.
+        self.open: set[Lock] = set()
+        #: Whether the process only waits for its open locks before it stops.
+        self.is_closed = False
+        #: Whether a SIGTERM is the cause of that.
+        self.is_terminating = False
+        #: The earliest time of the next warning, on `native.monotonic()`.
+        self.warns_at = 0.0
+        self._session = session
+
+    def hold(self, name: str, ttl: float, timeout: float) -> Guard:
+        """Blocks until the lease is held."""
+        return self._session.hold(name, ttl=ttl, timeout=timeout)
+
+    async def hold_async(self, name: str, ttl: float, timeout: float) -> Guard:
+        """Waits until the lease is held."""
+        return await awaiting.hold(self._session, name, ttl, timeout)
+
+
+class Lock:
+    """Created by `service.lock`. It serves one `with` or `async with` block."""
+
+    def __init__(self, locks: Callable[[], Locks], name: str, ttl: float, timeout: float) -> None:
+        #: The name of the lease.
+        self.name = name
+        self._find_locks, self._ttl, self._timeout = locks, ttl, timeout
+        self._is_used = False
+
+    def __enter__(self) -> Guard:
+        if asyncio._get_running_loop() is not None:
+            raise RuntimeError("this lock would block the event loop: write `async with`")
+        locks = self._begin()
+        try:
+            locks.open.add(self)
+            if self._is_too_late() and locks.is_terminating and _is_in_main_thread():
+                raise SystemExit(terminate.EXIT_CODE)  # The signal's exit was only postponed.
+            with span("tenure.lock.wait", self.name):
+                self._check_open()
+                self._guard = locks.hold(self.name, self._ttl, self._timeout)
+            return self._guard.__enter__()
+        except BaseException as error:
+            self._fail(error)
+            raise
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        try:
+            self._guard.__exit__(kind, error, trace)
+        finally:
+            self._locks.open.discard(self)
+
+    async def __aenter__(self) -> Guard:
+        locks = self._begin()
+        try:
+            locks.open.add(self)
+            with span("tenure.lock.wait", self.name):
+                self._check_open()
+                self._guard = await locks.hold_async(self.name, self._ttl, self._timeout)
+            awaiting.enter(self._guard)
+            return self._guard
+        except BaseException as error:
+            self._fail(error)
+            raise
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        try:
+            await awaiting.leave(self._guard, error)
+        finally:
+            self._locks.open.discard(self)
+
+    def _begin(self) -> Locks:
+        # Two threads that shared this object could release each other's grants after a loss.
+        if self._is_used:
+            raise RuntimeError("this lock has served a block: call service.lock for each block")
+        self._is_used = True
+        self._locks = self._find_locks()
+        return self._locks
+
+    # Work that already runs under a lease may need a further lock in order to finish.
+    def _is_too_late(self) -> bool:
+        return self._locks.is_closed and not blocks.enclosing_grants()
+
+    def _check_open(self) -> None:
+        if self._is_too_late():
+            raise Unavailable(f"the lock {self.name!r} was not taken: this process is stopping")
+
+    def _fail(self, error: BaseException) -> None:
+        self._locks.open.discard(self)
+        if not isinstance(error, TenureError) or (failure := not_acquired(error)) is None:
+            return
+        # A view answers NotAcquired with "try again", which would hide a wrong credential.
+        is_refused = isinstance(error, Refused) and not isinstance(failure, Busy)
+        if is_refused and native.monotonic() >= self._locks.warns_at:
+            self._locks.warns_at = native.monotonic() + WARNING_SECONDS
+            _log.warning("the lock %r was refused: %s", self.name, error)
+        raise failure.with_traceback(error.__traceback__) from None
+
+
+def _is_in_main_thread() -> bool:
+    return threading.current_thread() is threading.main_thread()

@@ -1,0 +1,123 @@
+"""A service in one process. It stops in this order:
+
+1. It starts no more calls or jobs. The running ones get their time to finish, and are cancelled.
+2. It refuses new locks, and waits for the open ones.
+3. It closes the session. Work that still runs then keeps its lease until it has ended.
+
+Any thread may run these steps, also several at once. So they poll, and share no lock or event,
+which would not work across gevent's hub, native threads and signal handlers.
+"""
+
+import asyncio
+import threading
+import time
+
+from ..elections.terms import CLOSE_SECONDS
+from ..leadership import Health
+from ..outcome import OtherCluster
+from ..runtime import native
+from ..sync import Session
+from .coroutines import Loop
+from .hosts import Recycling, Worker
+from .lock import Locks
+from .tasks import Context, Leader, NewTask, Task
+
+#: The default time that a job gets to finish at a shutdown, and the time of the open locks.
+FINISH_SECONDS = 20.0
+POLL_SECONDS = 0.02
+#: How often a thread looks whether gunicorn or the program wants to stop, in seconds.
+WATCH_SECONDS = 0.1
+
+
+class Replica:
+    """It can take locks from its creation on, and runs leaders and jobs after `start`."""
+
+    def __init__(self, session: Session) -> None:
+        self.session = session
+        self.locks = Locks(session)
+        self.tasks: list[Task] = []
+        #: Whether `Service.run` waits in the main thread, and returns at a stop.
+        self.is_awaited = False
+        #: When step 1 began, on `native.monotonic()`.
+        self._stopping_since: float | None = None
+        #: When step 2 ends.
+        self._locks_deadline: float | None = None
+        #: None before `start`.
+        self._context: Context | None = None
+
+    @property
+    def is_started(self) -> bool:
+        return self._context is not None
+
+    @property
+    def is_stopping(self) -> bool:
+        return self._stopping_since is not None
+
+    def start(self, worker: Worker | None, loop: asyncio.AbstractEventLoop | None) -> None:
+        """Prepares `add`. With gunicorn's worker, the work ends as soon as that is told to stop."""
+        recycling = None if worker is None else Recycling(worker)
+        self._context = Context(self.session, Loop(loop), recycling)
+        if worker is not None:
+            threading.Thread(target=self._follow, args=[worker], name="tenure", daemon=True).start()
+
+    def add(self, new_task: NewTask) -> None:
+        """Starts a leader or a job, if the replica runs."""
+        if self._context is not None and not self.is_stopping:
+            task = new_task(self._context)
+            self.tasks.append(task)
+            task.start()
+
+    def health(self) -> Health:
+        """Sends no request."""
+        links = self.session._inner._channel.links
+        problems = [problem for task in self.tasks if (problem := task.problem())]
+        if isinstance(rejection := links.rejection(), OtherCluster):
+            problems.append(str(rejection))
+        guards = [task.guard for task in self.tasks if isinstance(task, Leader)]
+        is_leading = any(guard is not None and guard.is_held() for guard in guards)
+        if problems:
+            return Health(False, is_leading, problems[0], links.is_connected)
+        state = "leading" if is_leading else "not leading" if self.is_started else "not started"
+        return Health(True, is_leading, state, links.is_connected)
+
+    def begin_stop(self) -> float:
+        """Begins step 1, and returns the seconds since its beginning. Does not block."""
+        if self._stopping_since is None:
+            self._stopping_since = native.monotonic()
+        waited = native.monotonic() - self._stopping_since
+        if self.tasks:
+            self.session._runner.stop_jobs()
+        for task in self.tasks:
+            task.stop(waited)
+        return waited
+
+    def stop_tasks(self) -> None:
+        """Step 1."""
+        while True:
+            waited = self.begin_stop()
+            running = [task for task in self.tasks if task.is_running]
+            if all(waited >= task.finish_within + CLOSE_SECONDS for task in running):
+                return
+            time.sleep(POLL_SECONDS)
+
+    def close_locks(self) -> None:
+        """Step 2."""
+        self.locks.is_closed = True
+        deadline = self._locks_deadline = (
+            self._locks_deadline or native.monotonic() + FINISH_SECONDS
+        )
+        while self.locks.open and native.monotonic() < deadline:
+            time.sleep(POLL_SECONDS)
+
+    def stop(self) -> None:
+        """All steps."""
+        self.stop_tasks()
+        self.close_locks()
+        self.session._runner.close()
+        if self._context is not None and not any(task.is_running for task in self.tasks):
+            self._context.loop.close()
+
+    def _follow(self, worker: Worker) -> None:
+        while worker.alive and not self.is_stopping:
+            time.sleep(WATCH_SECONDS)
+        self.stop_tasks()

@@ -1,0 +1,174 @@
+"""The threads of leaders and jobs. Each makes one call of `lead` or `schedule`."""
+
+import contextlib
+import logging
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN
+from ..sync import Guard, Session, shutdown
+from .calls import Work, call, closing_connections
+from .coroutines import Loop
+from .hosts import Recycling
+from .spans import span
+
+_log = logging.getLogger("tenure")
+
+
+@dataclass(frozen=True)
+class Context:
+    """What the tasks of a started replica share."""
+
+    session: Session
+    loop: Loop
+    #: None outside gunicorn.
+    recycling: Recycling | None
+
+
+class Task:
+    """A leader or a job in one process. Any thread may call its methods."""
+
+    def __init__(self, name: str, work: Work, context: Context, finish_within: float) -> None:
+        self.name = name
+        #: How long the work may continue at a shutdown before it is cancelled, in seconds.
+        self.finish_within = finish_within
+        self.is_running = False
+        #: The error that has ended the task for good.
+        self.failure: BaseException | None = None
+        #: The guard of the current term or run.
+        self.guard: Guard | None = None
+        self._work, self._context = work, context
+
+    def start(self) -> None:
+        """Starts the thread."""
+        self.is_running = True
+        threading.Thread(target=self._run, name=f"tenure {self.name}", daemon=True).start()
+
+    def stop(self, waited: float) -> None:
+        """Called again and again during a shutdown, which began `waited` seconds ago."""
+
+    def problem(self) -> str | None:
+        """Why the program needs a restart, if it does."""
+        if self.failure is not None:
+            return f"{self.name!r} has ended: {self.failure}"
+        guard = self.guard
+        if guard is not None and (overrun := guard._inner._grant.overrun()) >= guard.ttl:
+            return f"the work of {self.name!r} still runs {overrun:.1f} s after its lease was lost"
+        return None
+
+    def _serve(self) -> None:
+        raise NotImplementedError
+
+    def _work_under(self, guard: Guard) -> None:
+        raise NotImplementedError
+
+    def _begin_work(self, guard: Guard) -> None:
+        try:
+            self.guard = guard
+            with closing_connections():
+                self._work_under(guard)
+        finally:
+            self.guard = None
+
+    def _run(self) -> None:
+        try:
+            self._serve()
+        except BaseException as error:
+            if not shutdown.is_stopping():
+                self.failure = error
+                _log.error("%r no longer runs in this process: %r", self.name, error)
+        finally:
+            self.is_running = False
+
+
+class Leader(Task):
+    """`Service.leader` describes the arguments. Durations are in seconds."""
+
+    def __init__(
+        self,
+        name: str,
+        work: Work,
+        context: Context,
+        *,
+        every: float | None,
+        ttl: float,
+        value: str | None,
+        stop_margin: float,
+        restart_after: float,
+    ) -> None:
+        # Without `every`, the call would never end by itself.
+        super().__init__(name, work, context, 0 if every is None else CLOSE_SECONDS)
+        self._every, self._stop_margin, self._restart_after = every, stop_margin, restart_after
+        self._election = context.session.election(name, ttl=ttl, value=value)
+        self._is_stopping = False
+        self._is_in_call = False
+
+    def stop(self, waited: float) -> None:
+        self._is_stopping = True
+        if not self._is_in_call or waited >= self.finish_within:
+            self._election.stop()
+
+    def _serve(self) -> None:
+        channel = self._context.session._inner._channel
+        while True:
+            self._election.lead(
+                self._begin_work, stop_margin=self._stop_margin, restart_after=self._restart_after
+            )
+            if self._is_stopping or channel.is_closing or shutdown.is_stopping():
+                return
+            time.sleep(RESTART_SECONDS_MIN)  # The work has released or transferred its lease.
+
+    def _work_under(self, guard: Guard) -> None:
+        self._call_once(guard)
+        while not self._is_stopping and guard.is_held() and guard.ending is None:
+            if self._every is None:
+                raise RuntimeError(
+                    f"the leader {self.name!r} has returned: let it run until it is cancelled, "
+                    "or pass every=SECONDS to have it called again"
+                )
+            if guard.wait_ending(self._every) is None:
+                self._call_once(guard)
+
+    def _call_once(self, guard: Guard) -> None:
+        try:
+            # In this order, `stop` either sees the call, or prevents it.
+            self._is_in_call = True
+            if not self._is_stopping:
+                call(self._work, guard, self._context.loop)
+            return
+        except SystemExit as error:
+            if shutdown.is_stopping():
+                raise
+            failure = RuntimeError(f"the leader has called sys.exit({error.code!r})")
+            failure = failure.with_traceback(error.__traceback__)
+        finally:
+            self._is_in_call = False
+        raise failure  # With the exit as its context, it would end `lead`.
+
+
+class Job(Task):
+    """`options` are those of `Session.schedule`. The replica stops all its jobs at once."""
+
+    def __init__(self, name: str, work: Work, context: Context, **options: Any) -> None:
+        super().__init__(name, work, context, options["finish_within"])
+        self._options = options
+
+    def _serve(self) -> None:
+        self._context.session.schedule(self.name, self._begin_work, **self._options)
+
+    def _work_under(self, guard: Guard) -> None:
+        recycling = self._context.recycling
+        with (
+            recycling.postponed() if recycling else contextlib.nullcontext(),
+            span("tenure.job", self.name) as run,
+        ):
+            if run is not None:
+                run.set_attribute("tenure.occurrence", guard.occurrence)
+            call(self._work, guard, self._context.loop)
+
+
+#: Creates a task for one start of the service.
+NewTask = Callable[[Context], Task]
