@@ -21,7 +21,7 @@ stage suites --ci 'newest-python java node dashboard go' 'all clients, released 
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
-stage slow --full 'properties rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
+stage slow --full 'properties rustdoc deny publish consumers kubelock newest-servers' 'packages, installation, services, recipes, Kubernetes'
 stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
 stage binaries --full builds 'the optimized binary'
 stage sweeps --full 'planted seeds fuzz' 'simulations with planted bugs and with new seeds; fuzzing'
@@ -36,6 +36,7 @@ programs="$etcd $java libprotobuf-dev npm protobuf-compiler"
 peers="$py $java etcd-server libzookeeper-java postgresql redis-server"
 packaging="$py $java binutils ca-certificates curl dpkg-dev lintian micromamba npm strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
 browser='build chromium fonts-dejavu-core npm openssl'
+uwsgi='uwsgi-core uwsgi-plugin-python3'
 faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:procps'
 
 part quick '' 'cargo test --tests --no-fail-fast -- --quiet --skip slow::'
@@ -62,6 +63,7 @@ part deny cargo-deny 'cargo deny check --hide-inclusion-graph licenses bans sour
 part publish '' package_crates
 part consumers 'build npm' 'clients/node/run consumers'
 part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
+part newest-servers "$py micromamba redis-server" 'with_python 3.15 tests/pytest tests/system/recipes/test_servers.py -k "not uwsgi"'
 part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build build_optimized
@@ -90,7 +92,7 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
   name=$(basename "${folder%/tests}")
   # That suite tests a release's packages: see docs/internals/releasing.md.
   [ "$name" != release ] || continue
-  part "$name.ci" "$clients $etcd curl haproxy micromamba nginx root:iproute2" "suite $folder 'not slow'"
+  part "$name.ci" "$clients $etcd curl haproxy micromamba nginx redis-server root:iproute2" "suite $folder 'not slow'"
   part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server root:tzdata wine64" "suite $folder 'slow and not exclusive'"
   part "$name.exclusive" "$clients $packaging debian-archive-keyring haproxy nginx postgresql redis-server root:tzdata" "suite $folder exclusive"
   case $name in
@@ -101,6 +103,7 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
     guard) ;; # It has a part of its own.
     etcd | peers) steps[interop]="$name.slow ${steps[interop]}" needs[$name.slow]="$programs $peers" ;;
     conformance | install | kubernetes | released) steps[slow]="$name.slow ${steps[slow]}" ;;
+    recipes) steps[slow]+=" $name.slow" needs[$name.slow]+=" $uwsgi" ;;
     *) steps[slow]+=" $name.slow" ;;
   esac
   steps[exclusive]+=" $name.exclusive"
@@ -115,7 +118,7 @@ ignore() { # groups, parts
 }
 ignore '' quick book
 ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds earlier semver fuzz planted seeds upgrade database scenarios cuts
-ignore 'pages go node java deploy' newest-python python.{ci,slow,exclusive} sync-torture
+ignore 'pages go node java deploy' newest-{python,servers} python.{ci,slow,exclusive} sync-torture
 ignore 'pages python node java deploy' go kubelock
 ignore 'pages python go java deploy' node consumers
 ignore 'pages python go node deploy' java java-full
@@ -140,7 +143,7 @@ part examples "$clients postgresql" 'tests/pytest tests/system/examples'
 part juju "$py" 'tests/pytest tests/system/juju'
 part openapi "$py" 'tests/pytest tests/system/openapi'
 part peers "$peers" 'tests/pytest tests/system/peers'
-part recipes "$py postgresql redis-server" 'tests/pytest tests/system/recipes'
+part recipes "$py $uwsgi postgresql redis-server" 'tests/pytest tests/system/recipes'
 part schedule "$clients postgresql root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
 part services "$clients" 'tests/pytest tests/system/services'
 part spring "$py $java postgresql redis-server" 'tests/pytest tests/system/spring'

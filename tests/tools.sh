@@ -22,6 +22,7 @@ has_package() {
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     wine64) [ -e /usr/lib/wine/wine64 ] ;;
+    uwsgi-plugin-python3) [ -e /usr/lib/uwsgi/plugins/python3_plugin.so ] ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     libprotobuf-dev) [ -d /usr/include/google/protobuf ] ;;
     protobuf-compiler) command -v protoc ;;

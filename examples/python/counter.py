@@ -14,6 +14,7 @@ import tenure
 
 HOLDER = sys.argv[1]
 STALE_TOKEN = "TN001"
+service = tenure.Service(holder=HOLDER)
 
 
 def increment(database: psycopg.Connection, token: int) -> None:
@@ -24,15 +25,12 @@ def increment(database: psycopg.Connection, token: int) -> None:
     print(f"{HOLDER} wrote {value + 1} with token {token}", flush=True)
 
 
-with (
-    psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as database,
-    tenure.sync.connect(holder=HOLDER) as session,
-):
+with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as database:
     while True:
         try:
-            with session.hold("counter", ttl=5) as guard:
+            with service.lock("counter", timeout=60, ttl=5) as guard:
                 increment(database, guard.token)
-        except tenure.LeaseLost as error:
+        except (tenure.NotAcquired, tenure.LeaseLost) as error:
             print(error, file=sys.stderr)
         except psycopg.Error as error:
             if error.sqlstate != STALE_TOKEN:

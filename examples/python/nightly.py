@@ -9,8 +9,10 @@ import time
 import tenure
 
 HOLDER = sys.argv[1]
+service = tenure.Service(holder=HOLDER)
 
 
+@service.job("nightly", cron="0 3 * * *", zone="UTC", ttl=5)
 def back_up(guard: tenure.sync.Guard) -> None:
     for _ in range(6):  # Interrupted if the lease is lost.
         print(f"{HOLDER} works on nightly with token {guard.token}", flush=True)
@@ -18,5 +20,4 @@ def back_up(guard: tenure.sync.Guard) -> None:
     print(f"{HOLDER} finished with token {guard.token}", flush=True)
 
 
-with tenure.sync.open(holder=HOLDER) as session:
-    session.schedule("nightly", back_up, cron="0 3 * * *", zone="UTC", attempts=4, ttl=5)
+service.run()

@@ -3,31 +3,24 @@
 Usage, with TENURE_ENDPOINTS set: uvicorn scheduled:app
 """
 
-import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import tenure
 from fastapi import FastAPI
 
+service = tenure.Service("billing")
 
-async def report(guard: tenure.Guard) -> None:
+
+@service.job("report", cron="* * * * *", zone="UTC", max_time=30)
+async def report(guard: tenure.sync.Guard) -> None:
     print(f"runs {guard.occurrence}, scheduled at {guard.scheduled_at}", flush=True)
 
 
 @asynccontextmanager
-async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, object]]:
-    async with tenure.open() as session:  # The end of this block stops the job.
-        job = session.schedule(
-            "billing/report",
-            report,
-            cron="* * * * *",
-            zone="UTC",
-            max_time=30,
-            attempts=4,
-            finish_within=20,
-        )
-        yield {"job": asyncio.create_task(job)}
+async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+    async with service:
+        yield
 
 
 app = FastAPI(lifespan=lifespan)

@@ -8,8 +8,11 @@ import sys
 
 import tenure
 
+service = tenure.Service("billing")
 
-async def work(guard: tenure.Guard) -> None:
+
+@service.leader("leader", ttl=5)
+async def work(guard: tenure.sync.Guard) -> None:
     print(f"leads with token {guard.token}", flush=True)
     try:
         await asyncio.Future()  # Cancelled after a loss, a revoke or SIGTERM.
@@ -17,12 +20,7 @@ async def work(guard: tenure.Guard) -> None:
         print(f"stopped with token {guard.token}", flush=True)
 
 
-async def main() -> None:
-    async with tenure.open() as session:
-        await session.election("billing/leader", ttl=5).lead(work, restart_after=2)
-
-
 try:
-    asyncio.run(main())
+    service.run()
 except (tenure.TenureError, ValueError) as error:
     sys.exit(str(error))

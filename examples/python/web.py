@@ -1,4 +1,4 @@
-"""A replica of a web service with a leader, a lock in a request, and a scheduled job.
+"""A replica of a FastAPI service with a leader, a lock in a request, and a scheduled job.
 
 DATABASE_URL names a database with the schema of ../web.sql.
 
@@ -14,8 +14,9 @@ from contextlib import asynccontextmanager
 import psycopg
 import tenure
 import uvicorn
-from fastapi import FastAPI, Request, Response
+from fastapi import FastAPI, Response
 
+service = tenure.Service("billing")
 connections = asyncio.Semaphore(10)
 
 
@@ -30,42 +31,29 @@ async def execute(statement: str, *values: object) -> None:
         await tenure.in_thread(execute_blocking)(statement, *values)
 
 
-async def sweep(guard: tenure.Guard) -> None:
-    while True:
-        await execute("INSERT INTO sweeps VALUES (%s)", guard.token)
-        await asyncio.sleep(1)
+@service.leader("leader", every=1)
+async def sweep(guard: tenure.sync.Guard) -> None:
+    await execute("INSERT INTO sweeps VALUES (%s)", guard.token)
 
 
-async def report(guard: tenure.Guard) -> None:
+@service.job("report", cron="* * * * *", zone="UTC", retry_after=5)
+async def report(guard: tenure.sync.Guard) -> None:
     await execute("INSERT INTO reports VALUES (%s, %s)", guard.occurrence, guard.token)
 
 
 @asynccontextmanager
-async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, object]]:
-    # At a shutdown, the session closes first, and that ends both tasks.
-    async with asyncio.TaskGroup() as tasks, tenure.open() as session:
-        election = session.election("billing/leader")
-        tasks.create_task(election.lead(sweep, restart_after=2))
-        job = session.schedule(
-            "billing/report",
-            report,
-            cron="* * * * *",
-            zone="UTC",
-            attempts=4,
-            retry_after=5,
-            finish_within=20,
-        )
-        tasks.create_task(job)
-        yield {"session": session, "election": election}
+async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+    async with service:
+        yield
 
 
 app = FastAPI(lifespan=lifespan)
 
 
 @app.post("/charge/{account}")
-async def charge(account: str, request: Request) -> Response:
+async def charge(account: str) -> Response:
     try:
-        async with request.state.session.hold(f"billing/account/{account}", timeout=30) as guard:
+        async with service.lock("account", account, timeout=30) as guard:
             await execute("INSERT INTO charges VALUES (%s, %s)", account, guard.token)
     except (tenure.TenureError, psycopg.Error) as error:
         print(f"the charge of {account} failed: {error}", file=sys.stderr)
@@ -74,8 +62,8 @@ async def charge(account: str, request: Request) -> Response:
 
 
 @app.get("/healthz")
-async def healthz(request: Request) -> Response:
-    return Response(status_code=200 if request.state.election.health().healthy else 503)
+async def healthz() -> Response:
+    return Response(status_code=200 if service.health().healthy else 503)
 
 
 if __name__ == "__main__":

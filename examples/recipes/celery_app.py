@@ -7,7 +7,7 @@ Usage, on every machine, with CELERY_BROKER_URL and TENURE_ENDPOINTS set:
 
 import time
 
-import tenure.sync
+import tenure
 from celery import Celery
 from celery.utils.log import get_task_logger
 
@@ -18,12 +18,12 @@ app.conf.beat_schedule = {"invoices": {"task": "celery_app.send_invoices", "sche
 app.conf.beat_scheduler = "celery.beat:Scheduler"
 
 log = get_task_logger(__name__)
-session = tenure.sync.connect()  # Each forked worker makes its own connection.
+service = tenure.Service("billing")
 
 
 @app.task
 def send_invoices() -> None:
-    with session.hold("billing/invoices", timeout=60) as guard:
+    with service.lock("invoices", timeout=60) as guard:
         log.info("begins with token %d", guard.token)
         for _ in range(5):
             guard.ensure_held()

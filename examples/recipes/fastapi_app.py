@@ -9,33 +9,31 @@ from contextlib import asynccontextmanager
 from dataclasses import asdict
 
 import tenure
-from fastapi import FastAPI, Request
+from fastapi import FastAPI
 from fastapi.responses import JSONResponse
 
+service = tenure.Service("billing")
 
-async def work(guard: tenure.Guard) -> None:
+
+@service.leader("leader")
+async def work(guard: tenure.sync.Guard) -> None:
     print(f"leads with token {guard.token}", flush=True)
     try:
-        while True:
-            await asyncio.sleep(1)  # Do one step of the leader's work.
+        await asyncio.Future()  # Consume a queue, for example.
     finally:
         print(f"stopped with token {guard.token}", flush=True)
 
 
 @asynccontextmanager
-async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, tenure.Election]]:
-    async with tenure.open() as session:  # The service also starts while Tenure is down.
-        election = session.election("billing/leader")
-        leading = asyncio.create_task(election.lead(work, restart_after=5))
-        yield {"election": election}
-        election.stop()
-        await leading
+async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+    async with service:
+        yield
 
 
 app = FastAPI(lifespan=lifespan)
 
 
 @app.get("/healthz")
-async def healthz(request: Request) -> JSONResponse:
-    health = request.state.election.health()
+async def healthz() -> JSONResponse:
+    health = service.health()
     return JSONResponse(asdict(health), status_code=200 if health.healthy else 503)

@@ -1,4 +1,4 @@
-"""The README and the tutorial, as they are printed, in a folder that stands for a built clone."""
+"""The README, the tutorial and the page on Python as printed, in a folder that stands for a built clone."""
 
 import contextlib
 import json
@@ -11,7 +11,7 @@ import tomllib
 import pytest
 from rig import ROOT, TENURE_BIN, run
 
-from .reader import Reader
+from .reader import BLOCK, Reader
 
 WHEELS = ROOT / "target/manual/wheels"
 # A real build takes minutes. `test_cargo_run_selects_tenure` checks what cargo would start.
@@ -90,3 +90,22 @@ def test_tutorial(reader: Reader) -> None:
 
     (dashboard,) = re.findall("<(http://.*?)>", page)
     assert "<html" in reader.run(f"curl --fail --location -H accept:text/html {dashboard}")
+
+
+@pytest.mark.namespaces
+def test_python_service(reader: Reader) -> None:
+    page, _, tests = (ROOT / "docs/guide/python.md").read_text().partition("## Test it")
+    (reader.programs / "tenure").symlink_to(TENURE_BIN)
+    gunicorn = reader.programs / "gunicorn"
+    gunicorn.write_text(
+        f'#!/bin/sh\nPYTHONPATH=clients/python exec {sys.executable} -m gunicorn "$@"\n'
+    )
+    gunicorn.chmod(0o755)
+    reader.type("tenure serve --dev")
+    reader.follow(page)
+    assert "charged with token" in reader.run("curl --fail -X POST localhost:8000/charge/a%0Ab")
+
+    [(_, _, code)] = BLOCK.findall(tests)
+    (reader.folder / "test_billing.py").write_text(f"from billing import app\n{code}")
+    pytest_command = f"{sys.executable} -m pytest --disable-plugin-autoload -p tenure.testing"
+    assert "2 passed" in reader.run(f"PYTHONPATH=clients/python {pytest_command} test_billing.py")

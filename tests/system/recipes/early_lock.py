@@ -1,8 +1,8 @@
 """The Celery recipe in a program that takes a lock at import, before the worker forks."""
 
-from celery_app import app, session
+from celery_app import app, service
 
 __all__ = ["app"]
 
-with session.hold("billing/startup"):
+with service.lock("startup", timeout=60):
     pass

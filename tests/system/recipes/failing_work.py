@@ -3,10 +3,10 @@
 import fastapi_app
 import tenure
 
-
-async def work(guard: tenure.Guard) -> None:
-    raise RuntimeError(f"the work failed with token {guard.token}")
-
-
-fastapi_app.work = work
+service = fastapi_app.service = tenure.Service("billing")
 app = fastapi_app.app
+
+
+@service.leader("leader")
+async def work(guard: tenure.sync.Guard) -> None:
+    raise RuntimeError(f"the work failed with token {guard.token}")

@@ -1,5 +1,6 @@
-"""The Django recipes: several pods migrate one PostgreSQL database at the same time."""
+"""The Django recipes: several pods migrate one PostgreSQL database, and a service uses it."""
 
+import re
 import shutil
 
 import psycopg
@@ -9,6 +10,27 @@ from .machines import RECIPES, SUITE, Machine, RecipeTest
 
 PODS = 6
 BLOCKED = "SELECT 1 FROM pg_locks WHERE NOT granted"
+#: With Django's default `CONN_MAX_AGE`, each call must get a new connection.
+WORKER = """
+import os, django, tenure
+from asgiref.sync import sync_to_async
+from django.conf import settings
+from django.db import connection
+
+database = {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}
+settings.configure(DATABASES={"default": database})
+django.setup()
+
+def show(guard):
+    connection.ensure_connection()
+    os.write(1, f"{guard.name} {connection.connection.info.backend_pid}\\n".encode())
+
+service = tenure.Service()
+service.leader("leader", every=0.1)(show)
+service.job("job", cron="17 4 9 7 *", zone="UTC")(show)
+service.job("async", cron="17 4 9 7 *", zone="UTC")(sync_to_async(show))
+service.run()
+"""
 
 
 class DjangoTest(RecipeTest):
@@ -80,3 +102,23 @@ class DjangoTest(RecipeTest):
     def test_pods_without_the_lock_fail(self) -> None:
         self.assertIn(1, self.migrate("python manage.py migrate --no-input"))
         self.assertRegex(self.logs(), "already exists|does not exist")
+
+    def test_service_recycles_connections(self) -> None:
+        (folder := new_folder(self.stack)).joinpath("worker.py").write_text(WORKER)
+        worker = self.start("python worker.py", folder)
+        self.await_backends("leader", 2)
+        for job in ("job", "async"):
+            for count in (1, 2):
+                self.request_run(job)
+                self.await_backends(job, count)
+        worker.process.terminate()
+        self.assertEqual(worker.exit_code(), 0)
+        self.assertNotIn("Traceback", worker.log())
+
+    def request_run(self, job: str) -> None:
+        [member] = self.tenure.members
+        self.until("the job", lambda: member.http("POST", "/v1/jobs/run", {"name": job})[0] == 200)
+
+    def await_backends(self, lease: str, count: int) -> None:
+        line = re.compile(rf"{lease} \d+")
+        self.until(f"{count} connections", lambda: len(set(line.findall(self.stdout()))) >= count)

@@ -32,8 +32,13 @@ from .database import AuditedDatabase
 from .history import LEADER, REQUEST_SECONDS_MAX, Disruption, History, Kind, Request
 
 BINARIES = Path(TENURE_BIN).parent
+FLASK = ROOT / "examples/python/flask_web"
 PROGRAMS: dict[str, list[str | Path]] = {
     "python": [sys.executable, ROOT / "examples/python/web.py"],
+    "flask": [
+        *(sys.executable, "-m", "gunicorn", "--no-control-socket"),
+        *(f"--pythonpath={FLASK}", f"--config={FLASK}/gunicorn.conf.py"),
+    ],
     "go": [ROOT / "target/go/bin/web"],
     "node": ["node", ROOT / "examples/node/build/web.js"],
     "rust": [BINARIES / "examples/web"],

@@ -52,7 +52,11 @@ class Firing:
     """One call of `Server.fire`. `job` has the fields `namespace` and `name`."""
 
     def __init__(
-        self, request: Callable[..., Fields], job: Fields, timeout: float, replica: Replica | None
+        self,
+        request: Callable[..., Fields],
+        job: Fields,
+        timeout: float,
+        replica: Replica | None = None,
     ) -> None:
         self._request = request
         self._job = job
