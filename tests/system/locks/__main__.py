@@ -62,6 +62,9 @@ def measure(
     with contextlib.ExitStack() as stack:
         add_idle_processes(stack, options.processes)
         loads = {"Tenure": Load(stack, language, start_tenure(stack, placement), case)}
+        if language.service and not case.slots:
+            service = replace(language, program=language.service)
+            loads["service.lock"] = Load(stack, service, start_tenure(stack, placement), case)
         for path in options.baseline:
             client = replace(language, checkout=path.absolute()) if path.is_dir() else language
             program = TENURE_BIN if path.is_dir() else str(path.absolute())

@@ -4,7 +4,8 @@ for etcd or Valkey in that language. Prints the medians of alternating rounds as
     cargo build --profile optimized       # or set TENURE_BIN
     tests/system/locks/run --languages go --cases one shared --at leader
 
-languages   `sync` and `asyncio` are Python's. `command` is `tenure run NAME -- true`.
+languages   `sync` and `asyncio` are Python's, and also have a row for `service.lock`.
+            `command` is `tenure run NAME -- true`.
             `java` uses TLS. It runs only if named, because each warm-up takes minutes.
 cases       `one` client; eight clients on a `shared` name, or on their `own` names; one client
             on a `pool` of three slots, except in Java. Each client is a process.

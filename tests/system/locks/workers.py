@@ -58,6 +58,8 @@ class Language:
     warm_up: int = 0
     #: The source of Tenure's client.
     checkout: Path = ROOT
+    #: A program that takes the same locks through Python's `Service`. It gets a row of its own.
+    service: Sequence[str] = ()
 
     def prepare(self, *, builds: bool = True) -> None:
         if "etcd" in self.peers:
@@ -80,8 +82,16 @@ LANGUAGES = {
         build="go",
         has_threads=True,
     ),
-    "sync": Language({"valkey": "redis-py"}, (*PYTHON, "sync"), has_threads=True, has_gil=True),
-    "asyncio": Language({"valkey": "redis.asyncio"}, (*PYTHON, "asyncio")),
+    "sync": Language(
+        {"valkey": "redis-py"},
+        (*PYTHON, "sync"),
+        has_threads=True,
+        has_gil=True,
+        service=(*PYTHON, "service"),
+    ),
+    "asyncio": Language(
+        {"valkey": "redis.asyncio"}, (*PYTHON, "asyncio"), service=(*PYTHON, "async-service")
+    ),
     "node": Language({"etcd": "etcd3"}, ("node", f"{HERE}/node/worker.mjs"), build="node"),
     "rust": Language(
         {"valkey": "rslock", "redlock": "rslock, Redlock", "waitaof": "redis-rs, WAITAOF"},

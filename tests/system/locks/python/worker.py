@@ -22,6 +22,7 @@ LANGUAGE, SYSTEM, ADDRESS, NAME = sys.argv[1:5]
 SLOTS = int(sys.argv[5]) or None
 THREADS = int(os.environ["THREADS"])
 REDIS_TTL = 15
+SERVICE_TIMEOUT = 60
 PR_SET_CHILD_SUBREAPER = 36
 
 Samples = list[tuple[float, int]]
@@ -74,6 +75,15 @@ def sync_tenure() -> None:
         run_threads(cycle)
 
 
+def sync_service() -> None:
+    def cycle(name: str) -> int:
+        with service.lock(name, timeout=SERVICE_TIMEOUT) as guard:
+            return guard.token
+
+    service = tenure.Service()
+    run_threads(cycle)
+
+
 def sync_redis() -> None:
     def cycle(name: str) -> int:
         with client.lock(name, timeout=REDIS_TTL):
@@ -89,6 +99,15 @@ async def asyncio_tenure() -> None:
             return guard.token
 
     async with tenure.connect() as session:
+        await run_task(cycle)
+
+
+async def asyncio_service() -> None:
+    async def cycle() -> int:
+        async with service.lock(NAME, timeout=SERVICE_TIMEOUT) as guard:
+            return guard.token
+
+    async with tenure.Service() as service:
         await run_task(cycle)
 
 
@@ -129,6 +148,10 @@ def command(*words: str) -> None:
 match LANGUAGE, SYSTEM:
     case "sync", "tenure":
         sync_tenure()
+    case "service", "tenure":
+        sync_service()
+    case "async-service", "tenure":
+        asyncio.run(asyncio_service())
     case "sync", "valkey":
         sync_redis()
     case "asyncio", "tenure":
