@@ -96,13 +96,45 @@ print(service.health().reason)
         self.check(0, end, "not started\nleading\njob\n")
 
     def test_sigterm_ends_a_loop_of_locks_between_two_blocks(self):
-        self.assertEqual(self.run_program(LOCKS + "while True: work()"), (143, "lock\n"))
+        end = "try:\n    while True: work()\nfinally:\n    time.sleep(0.5); print('end')"
+        self.assertEqual(self.run_program(LOCKS + end), (143, "lock\nend\n"))
         self.assertEqual(self.ends("lock"), ["released"])
 
     def test_sigterm_waits_for_the_lock_of_another_thread(self):
         end = "service.start(); threading.Thread(target=work, daemon=True).start(); time.sleep(300)"
         self.assertEqual(self.run_program(LOCKS + end), (143, "lock\n"))
         self.assertEqual(self.ends("lock"), ["released"])
+
+    def test_no_thread_outlives_sigterm(self):
+        end = """
+threading.Thread(target=time.sleep, args=[300]).start()
+threading.Timer(0.5, work).start()
+service.run()
+"""
+        self.assertEqual(self.run_program(LOCKS + end), (143, "lock\n"))
+
+    def test_gevent_refuses_async_work_and_leads_in_no_child(self):
+        end = """
+import warnings; warnings.simplefilter("ignore")
+parent = os.getpid()
+service.leader("leader", every=0.01)(lambda _: os.getpid() == parent or os._exit(1))
+service.start()
+while not service.health().leading:
+    time.sleep(0.01)
+if not os.fork():
+    time.sleep(2)
+    os._exit(0)
+service.stop()
+print(os.wait()[1])
+async def lead(guard): pass
+service.leader("async")(lead)
+try:
+    service.start()
+except RuntimeError as error:
+    print("gevent" in str(error))
+"""
+        patch = "from gevent import monkey; monkey.patch_all()"
+        self.assertEqual(self.run_program(patch + LOCKS + end), (0, "0\nTrue\n"))
 
     def test_second_sigterm_interrupts_a_lock(self):
         end = """

@@ -6,6 +6,7 @@ import pickle
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import rig
 from server import Server
@@ -112,6 +113,33 @@ class Blocking(ServiceTest):
             stopping.result()
         self.assertEqual(self.ends("open"), ["released"])
         self.assertFalse(is_refused())
+
+    def test_waiter_does_not_start_during_a_stop(self):
+        service, other = self.new_service(), self.new_service()
+
+        def wait():
+            with service.lock("a", timeout=30):
+                pass
+
+        with ThreadPoolExecutor(2) as threads, service.lock("open", timeout=5):
+            with other.lock("a", timeout=5):
+                waiter = threads.submit(wait)
+                self.server.wait_for_queue(self.lease("a"))
+                threads.submit(service.stop)
+                until("the stop", lambda: service._locks().is_closed)
+            self.assertIsInstance(waiter.exception(), tenure.NotAcquired)
+            until("the release", lambda: not self.is_held("a"))
+
+    def test_interruption_before_the_block_releases_the_lease(self):
+        @contextlib.contextmanager
+        def span(*_):
+            yield
+            raise KeyboardInterrupt
+
+        service = self.new_service()
+        with mock.patch("tenure.service.lock.span", span), self.assertRaises(KeyboardInterrupt):
+            service.lock("a", timeout=5, ttl=300).__enter__()
+        until("the release", lambda: self.ends("a") == ["released"])
 
     def test_wrong_use_says_what_to_write(self):
         service = self.new_service()

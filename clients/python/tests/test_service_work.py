@@ -1,6 +1,7 @@
 """The leaders and jobs of a service."""
 
 import asyncio
+import contextlib
 import re
 import sys
 import threading
@@ -13,6 +14,7 @@ from services import ServiceTest, until, wait_for
 import tenure
 
 YEARLY = {"cron": "17 4 9 7 *", "zone": "UTC"}
+EXIT = r"SystemExit\(3\)"
 TRACED = """
 import sys, tenure
 from opentelemetry import trace
@@ -61,11 +63,21 @@ class Leaders(ServiceTest):
         async def exits():
             sys.exit(3)
 
+        async def exits_in_a_task():
+            await asyncio.gather(exits())
+
+        class Timeout(BaseException):  # Like gevent's.
+            pass
+
+        def times_out(_):
+            raise Timeout
+
         async def is_cancelled():
             raise asyncio.CancelledError
 
         ends = [lambda _: 1 / 0, lambda _: sys.exit(3), lambda _: None, lambda it: it.release()]
         ends += [lambda _: exits(), lambda _: is_cancelled()]
+        ends += [lambda _: exits_in_a_task(), times_out]
         service, is_over = self.new_service(), threading.Event()
 
         @service.leader("a", restart_after=0)
@@ -78,8 +90,8 @@ class Leaders(ServiceTest):
         with self.assertLogs("tenure") as logs, service:
             until("the last term", is_over.is_set)
             self.assertTrue(service.health().healthy)
-        self.assertEqual(self.ends("a"), ["released"] * 7)
-        causes = ["ZeroDivision", r"sys.exit\(3\)", "pass every=", r"sys.exit\(3\)", "Cancelled"]
+        self.assertEqual(self.ends("a"), ["released"] * 9)
+        causes = ["ZeroDivision", EXIT, "pass every=", EXIT, "Cancelled", EXIT, "Timeout"]
         for line, cause in zip(logs.output, causes, strict=True):
             self.assertRegex(line, cause)
 
@@ -204,6 +216,20 @@ class Jobs(ServiceTest):
         may_end.set()
         until("the release", lambda: self.ends("a") == ["released"])
 
+    def test_run_that_swallows_a_cancellation_is_no_success(self):
+        service = self.new_service()
+
+        @service.job("a", attempts=1, **YEARLY)
+        async def work(_):
+            asyncio.current_task().cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Future()
+
+        with self.assertLogs("tenure"), service:
+            self.request_run("a")
+            until("the end", lambda: self.attempts("a") in (["failed"], ["succeeded"]))
+        self.assertEqual(self.attempts("a"), ["failed"])
+
     def test_wait_and_run_are_spans(self):
         spans = [
             "lock.wait billing/a True",
@@ -224,6 +250,26 @@ class Health(ServiceTest):
         self.assertIn("no longer runs", logs.output[0])
         with self.assertLogs("tenure"), ThreadPoolExecutor(1) as thread:
             self.assertIsInstance(thread.submit(service.run).exception(30), tenure.BadCall)
+
+    def test_closed_session_fails_the_health(self):
+        service = self.new_service()
+        service.job("a", **YEARLY)(print)
+        with self.assertLogs("tenure"), service:
+            service.session.close()
+            until("the failure", lambda: "closed service.session" in service.health().reason)
+
+    def test_run_may_continue_after_its_success(self):
+        service, healths = self.new_service(), []
+
+        @service.job("a", ttl=1, **YEARLY)
+        def work(guard):
+            guard.done()
+            time.sleep(1.5)
+            healths.append(service.health().healthy)
+
+        with service:
+            self.request_run("a")
+            self.assertEqual(until("the end", lambda: healths), [True])
 
     def test_work_that_outlives_its_lease_fails_the_health(self):
         service, guards, may_end = self.new_service(), [], threading.Event()

@@ -13,6 +13,9 @@ from rig import ROOT, Member, Starting, new_folder, request, reserve_address, st
 
 from .machines import SUITE, Machine
 
+#: On Python 3.15, gevent's own fork hook fails harmlessly if a job starts a process during the exit.
+GEVENT_FORK = re.compile(r"Exception ignored in atfork callback .*gevent\.threading.*\nTraceback")
+
 
 class Site:
     """A member that is not started yet, and machines that print to one file."""
@@ -109,7 +112,7 @@ class Site:
         assert not [lease for lease in leases if lease.get("held")]
         ends = self.member.ask("/v1/history")["ends"]
         assert {entry["end"]["why"] for entry in ends} - {"unconfirmed"} == {"released"}
-        assert not [machine for machine in self.machines if "Traceback" in machine.log()]
+        assert not [it for it in self.machines if "Traceback" in GEVENT_FORK.sub("", it.log())]
 
     def logs(self) -> list[str]:
         return [self.output(), *(machine.log()[-3_000:] for machine in self.machines)]

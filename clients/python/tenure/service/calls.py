@@ -1,12 +1,14 @@
 """One call of a leader's or a job's function, which may be async."""
 
+import asyncio
 import contextlib
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Iterator
 
 from ..configuration.arguments import check_parameters
-from ..sync import Guard, shutdown
+from ..scheduling.exits import JobFailure
+from ..sync import Cancelled, Guard, shutdown
 from .coroutines import AsyncCall, Loop
 from .hosts import django_database
 
@@ -25,14 +27,23 @@ def check_work(decorator: str, work: object) -> None:
 def call(work: Work, guard: Guard, loop: Loop) -> None:
     """Returns when the work has ended. Its own `sys.exit(0)` counts as a return."""
     _recycle_connections()
+    failure = None
     try:
         started = work(guard)
         if inspect.isawaitable(started):
             AsyncCall(loop.get(), _with_recycled_connections(started), guard).run()
-    except SystemExit as error:
-        # No signal handler runs in this thread, so only a shutdown raises this from outside.
-        if error.code not in (None, 0) or shutdown.is_stopping():
+    except (Exception, asyncio.CancelledError, Cancelled):
+        raise
+    except BaseException as error:
+        # No signal handler runs in this thread, so only a shutdown raises an exit from outside.
+        if shutdown.is_stopping() or guard._inner._channel.is_inherited():
             raise
+        if not isinstance(error, SystemExit) or error.code not in (None, 0):
+            failure = JobFailure(repr(error))
+            failure.__cause__ = error
+    # `sys.exit(1)` or `gevent.Timeout` would end the task, also as the context of this error.
+    if failure is not None:
+        raise failure
     _recycle_connections()
 
 

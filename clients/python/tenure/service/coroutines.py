@@ -9,6 +9,7 @@ import contextlib
 from collections.abc import Awaitable
 
 from ..runtime import native
+from ..runtime.cancel import keep_count_exact
 from ..sync import Cancelled, Guard, green
 from ..sync.exchange import WAKE_SECONDS
 
@@ -25,6 +26,7 @@ class Loop:
         """The running loop."""
         if self._of_program is not None:
             return self._of_program
+        check_without_gevent()
         with self._lock:
             if self._own is None:
                 loop = self._own = native.new_event_loop()
@@ -39,9 +41,18 @@ class Loop:
             own.call_soon_threadsafe(own.stop)
 
 
+def check_without_gevent() -> None:
+    """On the service's own loop, threads and name lookups would be greenlets that never run."""
+    if native.is_green():
+        raise RuntimeError("an async leader or job cannot run under gevent: use a plain `def`")
+
+
 def _run_until_stopped(loop: asyncio.AbstractEventLoop) -> None:
     with asyncio.Runner(loop_factory=lambda: loop) as runner:  # It cancels the remaining tasks.
-        runner.get_loop().run_forever()
+        while True:
+            # The exit of a task that one work has started must not end the other works.
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):
+                return runner.get_loop().run_forever()
 
 
 class AsyncCall:
@@ -98,8 +109,12 @@ class AsyncCall:
         self._wakeups.put(None)
 
     async def _await_work(self) -> None:
+        assert self._task is not None, "`_begin` has set it"
+        keep_count_exact(self._task)
         try:
             await self._work
+            if self._task.cancelling():  # A work that swallows its cancellation has not finished.
+                raise asyncio.CancelledError
             self._has_returned = True
         except BaseException as error:  # In a task, SystemExit would stop the program's loop.
             self._error = error

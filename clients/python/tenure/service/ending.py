@@ -7,6 +7,7 @@ The second SIGTERM is that of `sync/shutdown.py`. Its handler exists only if the
 """
 
 import atexit
+import contextlib
 import functools
 import importlib
 import os
@@ -14,12 +15,14 @@ import signal
 import threading
 
 from ..runtime import native, system, terminate
+from ..sync import shutdown
+from .lock import postponed_exit, take_postponed_exit
 from .replica import Replica
 
 #: The replicas of this process that have not stopped.
 replicas: set[Replica] = set()
-#: Whether the program exits already, so that a repeated SIGTERM would only cut that short.
-_is_exiting = False
+#: Whether a SIGTERM has been postponed.
+is_terminating = False
 
 
 def register(replica: Replica) -> None:
@@ -49,37 +52,55 @@ def _stop_tasks(stopping: list[Replica]) -> None:
         replica.stop_tasks()
 
 
-def _on_sigterm() -> bool:
+def _finish_work() -> None:
     stopping = list(replicas.copy())
-    if any(replica.locks.is_terminating for replica in stopping):
-        return False
-    if not any(replica.is_started or replica.locks.open for replica in stopping):
-        return False
+    _stop_tasks(stopping)
     for replica in stopping:
-        replica.locks.is_terminating = True
-    repeats = not any(replica.is_awaited for replica in stopping)
-    native.Thread("tenure-stop", lambda: _terminate(stopping, repeats))
+        replica.close_locks()
+
+
+def _on_sigterm() -> bool:
+    global is_terminating
+    stopping = list(replicas.copy())
+    if is_terminating or not any(one.is_started or one.locks.open for one in stopping):
+        postponed_exit.clear()
+        return False
+    is_terminating = True
+    if not any(replica.is_awaited for replica in stopping):  # Otherwise `run` returns.
+        postponed_exit.append(None)
+    with contextlib.suppress(RuntimeError):  # The main thread has ended already.
+        threading._register_atexit(_end_other_threads)  # type: ignore[attr-defined]
+    native.Thread("tenure-stop", _repeat_sigterm)
     return True
 
 
-def _terminate(stopping: list[Replica], repeats: bool) -> None:
+def _repeat_sigterm() -> None:
     try:
-        _stop_tasks(stopping)
-        for replica in stopping:
-            replica.close_locks()
+        _finish_work()
     finally:
-        if repeats and not _is_exiting:
+        if take_postponed_exit():
             os.kill(os.getpid(), signal.SIGTERM)
 
 
+# The main thread may have ended without the second SIGTERM. No other thread may outlive the first.
+def _end_other_threads() -> None:
+    if is_terminating:
+        _on_exit()
+        shutdown.end_process_soon()
+
+
 def _on_exit() -> None:
-    global _is_exiting
-    _is_exiting = True
-    for replica in replicas.copy():
-        replica.stop_tasks()
-        replica.close_locks()
+    postponed_exit.clear()
+    _finish_work()
+
+
+def _after_in_child() -> None:
+    global is_terminating
+    is_terminating = False
+    postponed_exit.clear()
+    replicas.clear()
 
 
 # This runs before the hook that closes the sessions.
 atexit.register(_on_exit)
-system.register_at_fork(after_in_child=replicas.clear)
+system.register_at_fork(after_in_child=_after_in_child)

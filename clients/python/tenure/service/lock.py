@@ -1,6 +1,7 @@
 """The block of one lock, for `with` and `async with`."""
 
 import asyncio
+import contextlib
 import logging
 import threading
 from collections.abc import Callable
@@ -15,6 +16,9 @@ from .spans import span
 #: The shortest time between two warnings about refused locks, in seconds.
 WARNING_SECONDS = 60.0
 
+#: Has one item while a SIGTERM waits for the open locks, and the main thread has not got its exit.
+postponed_exit: list[None] = []
+
 _log = logging.getLogger("tenure")
 
 
@@ -22,12 +26,10 @@ class Locks:
     """Takes the locks of one process, and knows the open ones. Durations are in seconds."""
 
     def __init__(self, session: Session) -> None:
-        #: The locks that are awaited or held.
+        #: The locks that are held.
         self.open: set[Lock] = set()
         #: Whether the process only waits for its open locks before it stops.
         self.is_closed = False
-        #: Whether a SIGTERM is the cause of that.
-        self.is_terminating = False
         #: The earliest time of the next warning, on `native.monotonic()`.
         self.warns_at = 0.0
         self._session = session
@@ -53,17 +55,14 @@ class Lock:
     def __enter__(self) -> Guard:
         if asyncio._get_running_loop() is not None:
             raise RuntimeError("this lock would block the event loop: write `async with`")
-        locks = self._begin()
+        locks, guard = self._begin(), None
         try:
-            locks.open.add(self)
-            if self._is_too_late() and locks.is_terminating and _is_in_main_thread():
-                raise SystemExit(terminate.EXIT_CODE)  # The signal's exit was only postponed.
             with span("tenure.lock.wait", self.name):
                 self._check_open()
-                self._guard = locks.hold(self.name, self._ttl, self._timeout)
-            return self._guard.__enter__()
+                guard = locks.hold(self.name, self._ttl, self._timeout)
+            return self._open(guard).__enter__()
         except BaseException as error:
-            self._fail(error)
+            self._fail(error, guard)
             raise
 
     def __exit__(
@@ -78,16 +77,15 @@ class Lock:
             self._locks.open.discard(self)
 
     async def __aenter__(self) -> Guard:
-        locks = self._begin()
+        locks, guard = self._begin(), None
         try:
-            locks.open.add(self)
             with span("tenure.lock.wait", self.name):
                 self._check_open()
-                self._guard = await locks.hold_async(self.name, self._ttl, self._timeout)
-            awaiting.enter(self._guard)
-            return self._guard
+                guard = await locks.hold_async(self.name, self._ttl, self._timeout)
+            awaiting.enter(self._open(guard))
+            return guard
         except BaseException as error:
-            self._fail(error)
+            self._fail(error, guard)
             raise
 
     async def __aexit__(
@@ -109,15 +107,27 @@ class Lock:
         self._locks = self._find_locks()
         return self._locks
 
-    # Work that already runs under a lease may need a further lock in order to finish.
-    def _is_too_late(self) -> bool:
-        return self._locks.is_closed and not blocks.enclosing_grants()
+    # In this order, a stop either waits for the block, or prevents it.
+    def _open(self, guard: Guard) -> Guard:
+        self._guard = guard
+        self._locks.open.add(self)
+        self._check_open()
+        return guard
 
     def _check_open(self) -> None:
-        if self._is_too_late():
-            raise Unavailable(f"the lock {self.name!r} was not taken: this process is stopping")
+        # Work that already runs under a lease may need a further lock in order to finish.
+        if not self._locks.is_closed or blocks.enclosing_grants():
+            return
+        # An exit would cancel the blocks of the other tasks on this thread's loop.
+        is_alone = asyncio._get_running_loop() is None or self._locks.open <= {self}
+        is_main = threading.current_thread() is threading.main_thread()
+        if is_main and is_alone and take_postponed_exit():
+            raise SystemExit(terminate.EXIT_CODE)
+        raise Unavailable(f"the lock {self.name!r} was not taken: this process is stopping")
 
-    def _fail(self, error: BaseException) -> None:
+    def _fail(self, error: BaseException, unused: Guard | None) -> None:
+        if unused is not None:
+            unused._runner.soon(lambda: _release(unused))
         self._locks.open.discard(self)
         if not isinstance(error, TenureError) or (failure := not_acquired(error)) is None:
             return
@@ -129,5 +139,15 @@ class Lock:
         raise failure.with_traceback(error.__traceback__) from None
 
 
-def _is_in_main_thread() -> bool:
-    return threading.current_thread() is threading.main_thread()
+def take_postponed_exit() -> bool:
+    """True for only one caller, who must make the main thread exit."""
+    try:
+        postponed_exit.pop()
+    except IndexError:
+        return False
+    return True
+
+
+def _release(guard: Guard) -> None:
+    with contextlib.suppress(Unavailable):  # The session is closed.
+        guard._inner._grant.give_up("release", {})

@@ -42,6 +42,8 @@ class Replica:
         self._stopping_since: float | None = None
         #: When step 2 ends.
         self._locks_deadline: float | None = None
+        #: Whether Ctrl-C has interrupted a step. The program's exit then does not wait again.
+        self._is_interrupted = False
         #: None before `start`.
         self._context: Context | None = None
 
@@ -85,10 +87,10 @@ class Replica:
         if self._stopping_since is None:
             self._stopping_since = native.monotonic()
         waited = native.monotonic() - self._stopping_since
-        if self.tasks:
-            self.session._runner.stop_jobs()
         for task in self.tasks:
             task.stop(waited)
+        if self.tasks:
+            self.session._runner.stop_jobs()
         return waited
 
     def stop_tasks(self) -> None:
@@ -96,18 +98,18 @@ class Replica:
         while True:
             waited = self.begin_stop()
             running = [task for task in self.tasks if task.is_running]
-            if all(waited >= task.finish_within + CLOSE_SECONDS for task in running):
+            is_over = all(waited >= task.finish_within + CLOSE_SECONDS for task in running)
+            if is_over or not self._pause():
                 return
-            time.sleep(POLL_SECONDS)
 
     def close_locks(self) -> None:
         """Step 2."""
         self.locks.is_closed = True
-        deadline = self._locks_deadline = (
-            self._locks_deadline or native.monotonic() + FINISH_SECONDS
-        )
-        while self.locks.open and native.monotonic() < deadline:
-            time.sleep(POLL_SECONDS)
+        if self._locks_deadline is None:
+            left = max(FINISH_SECONDS - self.begin_stop(), CLOSE_SECONDS)
+            self._locks_deadline = native.monotonic() + left
+        while self.locks.open and native.monotonic() < self._locks_deadline and self._pause():
+            pass
 
     def stop(self) -> None:
         """All steps."""
@@ -116,6 +118,15 @@ class Replica:
         self.session._runner.close()
         if self._context is not None and not any(task.is_running for task in self.tasks):
             self._context.loop.close()
+
+    # Returns whether to continue the wait.
+    def _pause(self) -> bool:
+        try:
+            time.sleep(POLL_SECONDS)
+        except KeyboardInterrupt:
+            self._is_interrupted = True
+            raise
+        return not self._is_interrupted
 
     def _follow(self, worker: Worker) -> None:
         while worker.alive and not self.is_stopping:

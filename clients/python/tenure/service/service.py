@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import inspect
 import threading
 import time
 import weakref
@@ -22,6 +23,7 @@ from ..runtime.fork import Process, process
 from ..session import TTL_SECONDS
 from . import ending, hosts
 from .calls import Work, check_work
+from .coroutines import check_without_gevent
 from .lock import Lock, Locks
 from .replica import FINISH_SECONDS, WATCH_SECONDS, Replica
 from .tasks import Job, Leader, NewTask
@@ -252,6 +254,8 @@ class Service:
         if _local():
             return
         hosts.check_host()
+        if loop is None and any(inspect.iscoroutinefunction(it) for it, _ in self._tasks.values()):
+            check_without_gevent()
         replica = self._replica()
         if replica.is_started or replica.is_stopping:
             state = "is stopping" if replica.is_stopping else "runs already"
@@ -265,7 +269,8 @@ class Service:
     def _stop(self, replica: Replica) -> None:
         replica.stop()
         ending.replicas.discard(replica)
-        if self._replicas.get(process()) is replica:
+        # After a SIGTERM, the stopped replica continues to refuse locks.
+        if self._replicas.get(process()) is replica and not ending.is_terminating:
             self._replicas.pop(process(), None)
 
     def _locks(self) -> Locks:

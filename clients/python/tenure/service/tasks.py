@@ -41,6 +41,8 @@ class Task:
         #: The guard of the current term or run.
         self.guard: Guard | None = None
         self._work, self._context = work, context
+        self._channel = context.session._inner._channel
+        self._is_stopping = False
 
     def start(self) -> None:
         """Starts the thread."""
@@ -49,13 +51,17 @@ class Task:
 
     def stop(self, waited: float) -> None:
         """Called again and again during a shutdown, which began `waited` seconds ago."""
+        del waited
+        self._is_stopping = True
 
     def problem(self) -> str | None:
         """Why the program needs a restart, if it does."""
         if self.failure is not None:
             return f"{self.name!r} has ended: {self.failure}"
         guard = self.guard
-        if guard is not None and (overrun := guard._inner._grant.overrun()) >= guard.ttl:
+        if guard is None or guard._inner._grant.is_given_up:
+            return None
+        if (overrun := guard._inner._grant.overrun()) >= guard.ttl:
             return f"the work of {self.name!r} still runs {overrun:.1f} s after its lease was lost"
         return None
 
@@ -76,8 +82,11 @@ class Task:
     def _run(self) -> None:
         try:
             self._serve()
+            if not self._is_stopping:
+                raise RuntimeError("the program has closed service.session: call service.stop")
         except BaseException as error:
-            if not shutdown.is_stopping():
+            # Under gevent, this thread is a greenlet, which also continues in a forked child.
+            if not shutdown.is_stopping() and not self._channel.is_inherited():
                 self.failure = error
                 _log.error("%r no longer runs in this process: %r", self.name, error)
         finally:
@@ -103,21 +112,20 @@ class Leader(Task):
         super().__init__(name, work, context, 0 if every is None else CLOSE_SECONDS)
         self._every, self._stop_margin, self._restart_after = every, stop_margin, restart_after
         self._election = context.session.election(name, ttl=ttl, value=value)
-        self._is_stopping = False
         self._is_in_call = False
 
     def stop(self, waited: float) -> None:
-        self._is_stopping = True
+        super().stop(waited)
         if not self._is_in_call or waited >= self.finish_within:
             self._election.stop()
 
     def _serve(self) -> None:
-        channel = self._context.session._inner._channel
         while True:
             self._election.lead(
                 self._begin_work, stop_margin=self._stop_margin, restart_after=self._restart_after
             )
-            if self._is_stopping or channel.is_closing or shutdown.is_stopping():
+            is_closed = self._channel.is_closing or self._channel.is_inherited()
+            if self._is_stopping or is_closed or shutdown.is_stopping():
                 return
             time.sleep(RESTART_SECONDS_MIN)  # The work has released or transferred its lease.
 
@@ -138,15 +146,8 @@ class Leader(Task):
             self._is_in_call = True
             if not self._is_stopping:
                 call(self._work, guard, self._context.loop)
-            return
-        except SystemExit as error:
-            if shutdown.is_stopping():
-                raise
-            failure = RuntimeError(f"the leader has called sys.exit({error.code!r})")
-            failure = failure.with_traceback(error.__traceback__)
         finally:
             self._is_in_call = False
-        raise failure  # With the exit as its context, it would end `lead`.
 
 
 class Job(Task):

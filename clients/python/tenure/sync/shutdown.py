@@ -98,6 +98,13 @@ def exit_if_stopping() -> None:
         raise exit_exception(threading.current_thread())(terminate.EXIT_CODE)
 
 
+def end_process_soon() -> None:
+    """Does what SIGTERM does, after the main thread's end."""
+    _stop_threads()
+    with contextlib.suppress(RuntimeError):  # Python 3.12.0 starts no thread at this point.
+        native.Thread("tenure-watchdog", _run_watchdog)
+
+
 def _stop_threads() -> None:
     global _is_stopping
     if not _is_stopping:
