@@ -61,6 +61,7 @@ class Blocking(ServiceTest):
             self.revoke(guard, now=True)
         with self.assertRaises(tenure.BadCall) as wrong, service.lock("a", timeout=5, ttl=1e-3):
             self.fail("the ttl is too short")
+        self.assertIn("take it only once", str(nested.exception))
         for caught in (lost, nested, wrong):
             self.assertNotIsInstance(caught.exception, tenure.NotAcquired)
 

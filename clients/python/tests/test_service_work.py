@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from zoneinfo import ZoneInfo
 
 from server import run_program
 from services import ServiceTest, until, wait_for
@@ -151,6 +152,13 @@ class Leaders(ServiceTest):
                 service.job("a", **YEARLY)(print)
             self.assertRaisesRegex(RuntimeError, "only once", service.start)
 
+    def test_replaced_function_is_reported(self):
+        service = self.new_service()
+        with self.assertLogs("tenure") as logs:
+            for _ in range(2):
+                service.job("a", cron="@daily", zone=ZoneInfo("UTC"))(lambda _: None)
+        self.assertIn("declared again", logs.output[0])
+
     def test_work_may_stop_the_service(self):
         service = self.new_service()
         service.leader("a", every=60)(lambda _: service.stop())
@@ -166,6 +174,7 @@ class Leaders(ServiceTest):
         self.assertRaisesRegex(TypeError, "the guard", service.leader("a"), lambda: None)
         self.assertRaisesRegex(TypeError, "yield", service.job("a", **YEARLY), generator)
         self.assertRaisesRegex(TypeError, "give seconds", service.leader, "a", every="1s")
+        self.assertRaisesRegex(TypeError, "give strings", service.job, "a", cron=900, zone="UTC")
         self.assertRaisesRegex(ValueError, "at least 1", service.job, "a", attempts=0, **YEARLY)
 
 

@@ -102,7 +102,7 @@ def test_python_service(reader: Reader) -> None:
     )
     gunicorn.chmod(0o755)
     reader.type("tenure serve --dev")
-    reader.follow(page)
+    reader.follow(page.partition("## Start it elsewhere")[0])
     assert "charged with token" in reader.run("curl --fail -X POST localhost:8000/charge/a%0Ab")
 
     [(_, _, code)] = BLOCK.findall(tests)

@@ -83,6 +83,15 @@ def retry_fields(
     return {"attempts": attempts, "retry_after_ms": cooldown_ms("retry_after", retry_after)}
 
 
+def check_schedule(cron: object, zone: object) -> None:
+    """Checks only the types. The cluster parses the expression, and knows the zones."""
+    if not isinstance(cron, str) or not isinstance(zone, str):
+        raise TypeError(
+            f'cron is {cron!r}, and zone is {zone!r}: give strings, such as "0 3 * * *" and '
+            '"Europe/London"'
+        )
+
+
 def check_work(call: str, work: object) -> None:
     """Rejects work that cannot be called, such as a coroutine."""
     if not callable(work):

@@ -16,7 +16,14 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Protocol
 
-from ..configuration.arguments import Duration, limit_seconds, margin_seconds, retry_fields, seconds
+from ..configuration.arguments import (
+    Duration,
+    check_schedule,
+    limit_seconds,
+    margin_seconds,
+    retry_fields,
+    seconds,
+)
 from ..connections.channel import Channel
 from ..guard import Guard
 from ..leases.request import Request
@@ -88,11 +95,7 @@ class Schedule:
         holder: str | None,
         stop_margin: Duration | None,
     ) -> None:
-        if not isinstance(cron, str) or not isinstance(zone, str):
-            raise TypeError(
-                f'cron is {cron!r}, and zone is {zone!r}: give strings, such as "0 3 * * *" and '
-                '"Europe/London"'
-            )
+        check_schedule(cron, zone)
         request = new_request()
         ttl = request.ttl_ms / 1_000
         self._session = session

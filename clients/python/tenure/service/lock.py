@@ -8,7 +8,7 @@ from collections.abc import Callable
 from types import TracebackType
 
 from ..leases import blocks
-from ..outcome import Busy, Refused, TenureError, Unavailable, not_acquired
+from ..outcome import Busy, NestedHold, Refused, TenureError, Unavailable, not_acquired
 from ..runtime import native, terminate
 from ..sync import Guard, Session, awaiting
 from .spans import span
@@ -129,6 +129,10 @@ class Lock:
         if unused is not None:
             unused._runner.soon(lambda: _release(unused))
         self._locks.open.discard(self)
+        if isinstance(error, NestedHold):  # The session's advice names an option of `hold`.
+            error.args = (
+                f"this code runs under the lock {self.name!r} already: take it only once",
+            )
         if not isinstance(error, TenureError) or (failure := not_acquired(error)) is None:
             return
         # A view answers NotAcquired with "try again", which would hide a wrong credential.

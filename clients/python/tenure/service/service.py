@@ -9,10 +9,18 @@ import weakref
 from collections.abc import Callable
 from ssl import SSLContext
 from typing import Self, TypeVar
+from zoneinfo import ZoneInfo
 
 from .. import sync
 from ..configuration import kit, naming
-from ..configuration.arguments import Duration, limit_seconds, margin_seconds, retry_fields, seconds
+from ..configuration.arguments import (
+    Duration,
+    check_schedule,
+    limit_seconds,
+    margin_seconds,
+    retry_fields,
+    seconds,
+)
 from ..configuration.mistakes import warn_once
 from ..configuration.settings import Endpoints
 from ..leadership import Health
@@ -109,7 +117,7 @@ class Service:
         name: str,
         *,
         cron: str,
-        zone: str,
+        zone: str | ZoneInfo,
         attempts: int | None = None,
         retry_after: Duration | None = None,
         max_time: Duration | None = None,
@@ -125,6 +133,8 @@ class Service:
 
         A failed run has four attempts in all, unless `attempts` or `at_most_once` is given. At a
         shutdown, a run gets `finish_within` to finish. `tenure.Session.schedule` has the details."""
+        zone = zone.key if isinstance(zone, ZoneInfo) else zone
+        check_schedule(cron, zone)
         attempts = ATTEMPTS if attempts is None and not at_most_once else attempts
         retry_fields(attempts, retry_after, at_most_once)
         ttl = seconds("ttl", ttl)
@@ -236,11 +246,13 @@ class Service:
         def declare(work: Function) -> Function:
             check_work(f"service.{kind}", work)
             replica = self._replicas.get(process())
-            # An application factory declares its functions again in each test.
+            # An application factory may run twice, and does so in most test suites.
             if (earlier := self._tasks.get(lease)) is not None:
                 is_same = _code(earlier[0]) is _code(work)
                 if not is_same or (replica is not None and replica.is_started):
                     raise ValueError(f"{lease!r} is declared twice: give each {kind} its own name")
+                if not _is_test():
+                    warn_once(f"{lease!r} is declared again, and only the last function will run")
             self._tasks[lease] = (work, functools.partial(new_task, lease, work))
             if kind == "job":
                 job_owners[lease] = self
