@@ -2,24 +2,23 @@
 
 import asyncio
 import contextlib
-import inspect
 import logging
 import math
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol, TypeVar
 
 from .configuration.arguments import Duration, check_work, margin_seconds, seconds
 from .configuration.namespace import DynamicNamespace
 from .configuration.spelling import nfc
 from .connections.channel import Channel
 from .elections import changes
-from .elections.terms import Leadership, Term, log_cancelled
+from .elections.terms import Leadership, Term
+from .elections.work import run_term
 from .guard import Guard
 from .leadership import Health
 from .leases import blocks
-from .leases.blocks import Block
 from .observe import Leader
 from .outcome import TenureError
 from .results import Lease
@@ -161,7 +160,9 @@ class Election:
                 if (term := await leadership.begin_term(cancelled.set)) is None:
                     return None
                 try:
-                    if not leadership.is_stopped and (ended := await _run(term, cancelled, work)):
+                    if not leadership.is_stopped and (
+                        ended := await run_term(term, cancelled, work)
+                    ):
                         return ended.result
                 except (Exception, asyncio.CancelledError) as error:
                     # The work can also fail with the CancelledError of a task that it awaits.
@@ -225,61 +226,3 @@ class Election:
         return RuntimeError(
             f"{call} for {self.name!r} is in progress: use one election for each candidate"
         )
-
-
-class _Returned(Generic[Result]):
-    """The work has returned during its term. Its result can be None."""
-
-    def __init__(self, result: Result) -> None:
-        self.result = result
-
-
-async def _run(
-    term: Term, cancelled: asyncio.Event, work: Callable[[Guard], Awaitable[Result]]
-) -> _Returned[Result] | None:
-    """Runs the work to its end. Returns None after a cancellation.
-
-    The work has its own task, so that further cancellations do not cut its cleanup short."""
-    returned: _Returned[Result] | None = None
-    failure: BaseException | None = None
-    is_valid = False
-
-    async def run() -> None:
-        nonlocal returned, failure, is_valid
-        block = Block(term.guard._grants, releases=False)
-        blocks.enter(block)
-        try:
-            if not term.is_cancelled:
-                started = work(term.guard)
-                if not inspect.isawaitable(started):
-                    raise TypeError(
-                        "lead needs an async function: for blocking work, pass "
-                        "tenure.in_thread(function), or use tenure.sync"
-                    )
-                returned = _Returned(await started)
-        except BaseException as error:  # In a task, SystemExit would stop the loop at once.
-            failure = error
-        is_valid, block.is_open = term.is_valid(), False
-
-    task, interruption = asyncio.create_task(run()), None
-    task.add_done_callback(lambda _: cancelled.set())
-    try:
-        await cancelled.wait()
-    except asyncio.CancelledError as error:
-        interruption = error
-        term.cancel()
-    if task.cancel():
-        term.guard._repeat_cancellation(task)
-    while not task.done():
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError as error:
-            interruption = error
-    if failure is not None:
-        if (is_valid and not interruption) or isinstance(failure, SystemExit | KeyboardInterrupt):
-            raise failure
-        if not isinstance(failure, asyncio.CancelledError):
-            log_cancelled(term.guard.name, failure)
-    if interruption is not None:
-        raise interruption
-    return returned if is_valid else None

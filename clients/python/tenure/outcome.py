@@ -226,6 +226,7 @@ ANSWERS = {
     "history": "ends",
     "queue": "queue",
     "check": "checked",
+    "shards": "shards",
     "report": "done",
     "jobs": "jobs",
     "schedule": "schedule",
@@ -299,7 +300,7 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
         return (Verdict.DONE if is_whole else Verdict.NONSENSE), reply
     if kind not in ANSWERS[verb].split() or not isinstance(answer, dict):
         return Verdict.NONSENSE, {}
-    if "slots" in body:
+    if verb == "acquire" and "slots" in body:
         slot = answer.get("slot")
         if type(slot) is not int or not 0 <= slot < body["slots"]:
             return Verdict.NONSENSE, {}

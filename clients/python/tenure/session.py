@@ -30,6 +30,7 @@ from .configuration.settings import (
 )
 from .connections.call import DEADLINE_SECONDS
 from .election import Election
+from .elections.shards import RESTART_SECONDS, Options, Worker
 from .guard import Guard, Guards
 from .leases import several
 from .leases.pending_guard import taking
@@ -410,6 +411,39 @@ class Session(Lifecycle):
             wait_end if timeout_at is None else min(wait_end, timeout_at),
             lambda named: once(self._claimer, named, period, began, timeout_at),
         )
+
+    async def shards(
+        self,
+        name: str,
+        work: Callable[[Guard], Awaitable[object]],
+        *,
+        count: int,
+        restart_after: Duration = RESTART_SECONDS,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        namespace: str | None = None,
+        stop_margin: Duration | None = None,
+    ) -> None:
+        """Runs `work(guard)` for each of this process's share of `count` shards, which are the slots
+        of the pool `name`. The guard has `slot`, from 0, and `token`. All callers must give the same
+        count. Their shares stay even as they come and go.
+
+        If a shard moves or is lost, its work is cancelled. A shard moves only after that work has
+        ended. Work that fails or returns starts again `restart_after` later, under the same grant.
+        `stop_margin` is as in `lead`, and a fifth of the ttl by default.
+
+        The call outlasts every outage, and returns after the session's close. It raises the errors
+        that waiting cannot cure. Its cancellation ends all work first."""
+        try:
+            check_work("shards", work)
+            options = Options.of(count, ttl, stop_margin, restart_after)
+            await Worker(
+                self, self._request(namespace, name, ttl, None), holder, options, work
+            ).run()
+        except Exception as error:
+            # A service may never await this task, and would then run without its shards unnoticed.
+            _log.error("this process no longer works on the shards of %r: %s", name, error)
+            raise
 
     def election(
         self,

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from typing import Any
 
 from driver_runs import Runs
+from driver_shards import ShardWork
 from forked import forked
 
 import tenure
@@ -263,6 +264,7 @@ class Driver:
         self.elections: dict[int, Any] = {}
         self.jobs: dict[int, Job] = {}
         self.lock_calls: dict[int, LockCall] = {}
+        self.workers: dict[int, tenure.sync.Session] = {}
         self.schedules: dict[int, asyncio.Task[None]] = {}
         self.runs = Runs(write)
         self.stack = contextlib.AsyncExitStack()
@@ -353,6 +355,8 @@ class Driver:
                 await fan_out(session, request)
             case "schedule":
                 await self.schedule(request)
+            case "shards":
+                await self.shards(request)
             case "finish":
                 self.runs.finish(request)
             case "close":
@@ -363,6 +367,8 @@ class Driver:
                 await self.jobs[request["call"]].stop()
             case "stop" if request["call"] in self.lock_calls:
                 await self.lock_calls[request["call"]].stop()
+            case "stop" if request["call"] in self.workers:
+                await call(self.workers[request["call"]].close)
             case "stop" if request["call"] in self.schedules:
                 if IS_SYNC:
                     return {"error": "unsupported"}
@@ -380,6 +386,17 @@ class Driver:
         job = functools.partial(self.runs.blocking_job if IS_SYNC else self.runs.job, request)
         options = options_of(request) | {"cron": request["cron"], "zone": "UTC"}
         task = asyncio.create_task(call(self.session.schedule, request["name"], job, **options))
+        self.schedules[request["id"]] = task
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+
+    async def shards(self, request: Fields) -> None:
+        work, options = ShardWork(write, request), options_of(request) | {"count": request["count"]}
+        if IS_SYNC:  # Only a close ends this call.
+            session = self.workers[request["id"]] = tenure.sync.open()
+            await call(session.shards, request["name"], work.block, **options)
+            return
+        task = asyncio.create_task(self.session.shards(request["name"], work.run, **options))
         self.schedules[request["id"]] = task
         with contextlib.suppress(asyncio.CancelledError):
             await task

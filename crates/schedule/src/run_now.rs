@@ -44,7 +44,7 @@ impl Ledger<'_> {
         let Some(registration) = &self.record.registration else {
             let message = format!(
                 "no job {} with a schedule is known in this namespace. Nothing was done; `tenure jobs` lists the \
-                 jobs. A job gets its schedule from --cron, or from a library's `schedule`",
+                 jobs. A job gets its schedule from --cron, or from a program once that has started it",
                 Quoted(name)
             );
             return Err(Problem::new(Code::NotFound, message).in_field("name"));

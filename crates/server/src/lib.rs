@@ -68,6 +68,7 @@ mod protocols;
 mod rate_limit;
 mod service;
 mod setup;
+mod shards;
 mod spelling;
 mod store;
 mod tls;
@@ -106,5 +107,6 @@ pub use setup::restore::{
     CaKeyPresence, DatabaseTarget, NewCluster, Rebuild, RebuildError, Rebuilt, Recover, Replacement, Restore,
     RestoreError, RestoreTarget, Survivor, newest_backup, read_backup, recover, restore, restore_to_database,
 };
+pub use shards::{FailingShard, TroubledShards};
 pub use store::DatabaseState;
 pub use tls::{TlsError, TlsFiles};

@@ -19,6 +19,7 @@ from . import (
     mistakes,
     occurrences,
     reads,
+    shards,
 )
 
 __all__ = [
@@ -40,4 +41,5 @@ __all__ = [
     "mistakes",
     "occurrences",
     "reads",
+    "shards",
 ]

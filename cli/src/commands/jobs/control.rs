@@ -75,7 +75,7 @@ pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Re
     let Ok(attempt) = started else {
         let message = format!(
             "no scheduler has started {} of {} within {within}. The request stays until {}, or longer if a \
-             run is in its way. Only --repeat or a library's `schedule` takes it. If cron starts the job, run \
+             run is in its way. Only --repeat or a program's scheduler takes it. If cron starts the job, run \
              {remedy}",
             quoted(&request.key),
             subject(args, name),

@@ -116,12 +116,12 @@ def check_parameters(call: str, work: object) -> None:
         raise TypeError(f"{call} calls its work with one argument, the guard: {error}") from None
 
 
-def pool_size(slots: int) -> int:
+def pool_size(slots: int, argument: str = "slots") -> int:
     """Returns `slots` if it is a valid size of a pool."""
     if isinstance(slots, bool) or not isinstance(slots, int):
-        raise TypeError(f"slots is {slots!r}: give a whole number, such as slots=3")
+        raise TypeError(f"{argument} is {slots!r}: give a whole number, such as {argument}=3")
     if not 1 <= slots <= SLOTS_MAX:
-        raise ValueError(f"slots is {slots}: give 1 to {SLOTS_MAX}")
+        raise ValueError(f"{argument} is {slots}: give 1 to {SLOTS_MAX}")
     return slots
 
 

@@ -1,12 +1,13 @@
 """Follows the state of an election's lease, through outages of the cluster."""
 
 import contextlib
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable, Iterator
 
 from ..belief import Lost
 from ..connections.channel import Channel
 from ..connections.failover import pause
 from ..leases.grant import Grant
+from ..leases.request import Request
 from ..observe import Leader
 from ..outcome import Refused, Unavailable
 from ..results import End, Fields, Lease
@@ -52,11 +53,43 @@ async def report_changes(grant: Grant) -> None:
                 elif (end := change.last_end) and end.token == token:
                     grant.report(Lost(token, end.why, end.reason, end))
             elif change.detail.get("token") == token:
-                if change.what == "ending":
-                    grant.doom(Lost(token, "revoked", change.detail.get("reason")))
-                elif change.what == "ended":
-                    end = End(change.detail)
-                    grant.report(Lost(token, end.why, end.reason, end))
+                _report(grant, change)
+
+
+async def report_pool_changes(
+    channel: Channel, pool: Request, grant_of: Callable[[int], Grant | None]
+) -> None:
+    """The same for all grants of a pool, with one watch. An extend finds what a gap has hidden."""
+    while True:
+        with _resuming(channel):
+            async with Watcher(
+                channel, {"namespace": pool.namespace, "prefix": f"{pool.name}/"}
+            ) as events:
+                async for event in events:
+                    if grant := grant_of(event.detail.get("token", 0)):
+                        _report(grant, event)
+        await timers.sleep(pause(1, None))
+
+
+def _report(grant: Grant, event: Event) -> None:
+    token = grant.belief.token
+    if event.what == "ending":
+        grant.doom(Lost(token, "revoked", event.detail.get("reason")))
+    elif event.what == "ended":
+        end = End(event.detail)
+        grant.report(Lost(token, end.why, end.reason, end))
+
+
+# Suppresses the errors after which a new watch can start.
+@contextlib.contextmanager
+def _resuming(channel: Channel) -> Iterator[None]:
+    try:
+        yield
+    except Unavailable:
+        channel.check_usable()
+    except Refused as no:
+        if no.code not in OUTDATED:
+            raise
 
 
 # The state, and the events after it. After a gap in the events, it starts again with the state.
@@ -64,15 +97,10 @@ async def _changes(channel: Channel, lease: Fields) -> AsyncGenerator[Lease | Ev
     while True:
         state = await _read(channel, lease)
         yield state
-        try:
+        with _resuming(channel):
             async with Watcher(channel, lease | {"after": str(state.revision)}) as events:
                 async for event in events:
                     yield event
-        except Unavailable:
-            channel.check_usable()
-        except Refused as no:
-            if no.code not in OUTDATED:
-                raise
         await timers.sleep(pause(1, None))
 
 

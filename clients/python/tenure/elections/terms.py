@@ -39,8 +39,10 @@ _log = logging.getLogger("tenure")
 class Term:
     """One grant, while its work runs. It calls `cancel_work` at most once."""
 
-    def __init__(self, guard: Guard, cancel_work: Callable[[], object]) -> None:
+    def __init__(self, guard: Guard, cancel_work: Callable[[], object], watches: bool) -> None:
         self.guard, self._cancel_work = guard, cancel_work
+        #: The holder to which `end` transfers the grant, instead of releasing it.
+        self.successor: str | None = None
         self.is_cancelled = False
         #: The error that ends `lead` after this term.
         self.failure: OtherCluster | None = None
@@ -48,7 +50,7 @@ class Term:
         self._grant = guard._grant
         self._grant.listeners.append(self._on_ending)
         self._grant.doom_listeners.append(self._on_ending)
-        self._watch = asyncio.create_task(self._watch_lease())
+        self._watch = asyncio.create_task(self._watch_lease()) if watches else None
         if guard.ending or self._grant.lost():
             self.cancel()
 
@@ -72,10 +74,14 @@ class Term:
     async def end(self) -> None:
         """Releases the lease. After a failure, the session continues to release it."""
         self.is_cancelled = True
-        self._watch.cancel()
+        if self._watch is not None:
+            self._watch.cancel()
         try:
             with contextlib.suppress(TenureError):
-                release = self._grant.give_up("release", {})
+                if self.successor is None:
+                    release = self._grant.give_up("release", {})
+                else:
+                    release = self._grant.give_up("transfer", {"to": self.successor})
                 if release is not None and self.failure is None:
                     await self._await_release(release)
         finally:
@@ -113,7 +119,10 @@ class Leadership:
         campaign: Callable[[], Awaitable[Guard]],
         stop_margin: float,
         restart_after: float | None,
+        watches: bool = True,
     ) -> None:
+        #: Whether each term watches its lease. The terms of shards share one watch instead.
+        self._watches = watches
         self._restart_after = restart_after
         #: The pause before the next campaign, in seconds.
         self._pause = 0.0
@@ -152,7 +161,7 @@ class Leadership:
                 await timers.sleep(self._pause)
                 self._pause = 0.0
             if not self.is_stopped and (guard := await retry(self.channel, self._campaign)):
-                self.term = Term(guard, cancel_work)
+                self.term = Term(guard, cancel_work, self._watches)
                 self._cancel = self.term.cancel
                 guard._grant.begin_work(self._stop_margin)
         return self.term

@@ -69,7 +69,7 @@ class Claimer:
         self.reject_nested(request)
         ends = None if timeout_at is None else timeout_at + int(WAIT_SLACK * SECOND)
         guard = await self._take("acquire", request, ends)
-        if request.slots is not None:
+        if request.slots is not None and not request.standby:  # The advice checks that of shards.
             self.channel.spawn(self._check_pool_size(request))
         return guard
 

@@ -75,8 +75,8 @@ class Replica:
         problems = [problem for task in self.tasks if (problem := task.problem())]
         if isinstance(rejection := links.rejection(), OtherCluster):
             problems.append(str(rejection))
-        guards = [task.guard for task in self.tasks if isinstance(task, Leader)]
-        is_leading = any(guard is not None and guard.is_held() for guard in guards)
+        leaders = [task for task in self.tasks if isinstance(task, Leader)]
+        is_leading = any(guard.is_held() for task in leaders for guard in task.guards.copy())
         if problems:
             return Health(False, is_leading, problems[0], links.is_connected)
         state = "leading" if is_leading else "not leading" if self.is_started else "not started"

@@ -23,6 +23,7 @@ from ..configuration.arguments import (
 )
 from ..configuration.mistakes import warn_once
 from ..configuration.settings import Endpoints
+from ..elections.shards import Options
 from ..leadership import Health
 from ..leases import blocks
 from ..leases.threads import in_thread
@@ -34,7 +35,7 @@ from .calls import Work, check_work
 from .coroutines import check_without_gevent
 from .lock import Lock, Locks
 from .replica import FINISH_SECONDS, WATCH_SECONDS, Replica
-from .tasks import Job, Leader, NewTask
+from .tasks import Job, Leader, NewTask, Shards, Task
 
 Function = TypeVar("Function", bound=Work)
 
@@ -154,6 +155,25 @@ class Service:
         )
         return self._decorator("job", name, new_job)
 
+    def shards(
+        self,
+        name: str,
+        *,
+        count: int,
+        every: Duration | None = None,
+        ttl: Duration = TTL_SECONDS,
+        stop_margin: Duration | None = None,
+        restart_after: Duration = RESTART_SECONDS,
+    ) -> Callable[[Function], Function]:
+        """Decorates a function of the guard, which may be async. The replicas share `count` shards
+        evenly, and each calls the function for its own, as a leader does. The guard has `slot`.
+
+        After an exception, the shard stays with its replica, which calls the function again
+        `restart_after` later. If the shard moves, a call with `every` first gets 3 s to finish."""
+        options = Options.of(count, ttl, stop_margin, restart_after, every)
+        new_shards = functools.partial(Shards, ttl=seconds("ttl", ttl), options=options)
+        return self._decorator("shards", name, new_shards)
+
     def lock(
         self,
         part: naming.Part,
@@ -237,7 +257,7 @@ class Service:
             await in_thread(self._stop)(replica)
 
     def _decorator(
-        self, kind: str, name: str, new_task: Callable[..., Leader | Job]
+        self, kind: str, name: str, new_task: Callable[..., Task]
     ) -> Callable[[Function], Function]:
         if not isinstance(name, str) or not name:
             raise TypeError(f'{kind} needs a name first, as in @service.{kind}("outbox", …)')
@@ -250,7 +270,9 @@ class Service:
             if (earlier := self._tasks.get(lease)) is not None:
                 is_same = _code(earlier[0]) is _code(work)
                 if not is_same or (replica is not None and replica.is_started):
-                    raise ValueError(f"{lease!r} is declared twice: give each {kind} its own name")
+                    raise ValueError(
+                        f"{lease!r} is declared twice: give each function its own name"
+                    )
                 if not _is_test():
                     warn_once(f"{lease!r} is declared again, and only the last function will run")
             self._tasks[lease] = (work, functools.partial(new_task, lease, work))

@@ -1,4 +1,4 @@
-"""The threads of leaders and jobs. Each makes one call of `lead` or `schedule`."""
+"""The threads of leaders, jobs and shards. Each makes one call of `lead`, `schedule` or `shards`."""
 
 import contextlib
 import logging
@@ -8,8 +8,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from ..elections.shards import Options
 from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN
-from ..sync import Guard, Session, shutdown
+from ..sync import Guard, Session, shards, shutdown
 from .calls import Work, call, closing_connections
 from .coroutines import Loop
 from .hosts import Recycling
@@ -29,7 +30,7 @@ class Context:
 
 
 class Task:
-    """A leader or a job in one process. Any thread may call its methods."""
+    """A leader, a job or a worker of shards in one process. Any thread may call its methods."""
 
     def __init__(self, name: str, work: Work, context: Context, finish_within: float) -> None:
         self.name = name
@@ -38,8 +39,8 @@ class Task:
         self.is_running = False
         #: The error that has ended the task for good.
         self.failure: BaseException | None = None
-        #: The guard of the current term or run.
-        self.guard: Guard | None = None
+        #: The guards under which its work runs now. Only shards have several.
+        self.guards: set[Guard] = set()
         self._work, self._context = work, context
         self._channel = context.session._inner._channel
         self._is_stopping = False
@@ -58,11 +59,10 @@ class Task:
         """Why the program needs a restart, if it does."""
         if self.failure is not None:
             return f"{self.name!r} has ended: {self.failure}"
-        guard = self.guard
-        if guard is None or guard._inner._grant.is_given_up:
-            return None
-        if (overrun := guard._inner._grant.overrun()) >= guard.ttl:
-            return f"the work of {self.name!r} still runs {overrun:.1f} s after its lease was lost"
+        for guard in self.guards.copy():
+            grant = guard._inner._grant
+            if not grant.is_given_up and (overrun := grant.overrun()) >= guard.ttl:
+                return f"the work of {guard.name!r} still runs {overrun:.1f} s after its lease was lost"
         return None
 
     def _serve(self) -> None:
@@ -73,11 +73,11 @@ class Task:
 
     def _begin_work(self, guard: Guard) -> None:
         try:
-            self.guard = guard
+            self.guards.add(guard)
             with closing_connections():
                 self._work_under(guard)
         finally:
-            self.guard = None
+            self.guards.discard(guard)
 
     def _run(self) -> None:
         try:
@@ -169,6 +169,36 @@ class Job(Task):
             if run is not None:
                 run.set_attribute("tenure.occurrence", guard.occurrence)
             call(self._work, guard, self._context.loop)
+
+
+class Shards(Task):
+    """A worker of a pool. Each call of the work has a thread of its own."""
+
+    def __init__(
+        self, name: str, work: Work, context: Context, *, ttl: float, options: Options
+    ) -> None:
+        super().__init__(name, work, context, 0 if options.every is None else CLOSE_SECONDS)
+        session = context.session
+        request = session._inner._request(None, name, ttl, None)
+        self._shards = shards.Shards(
+            session._runner,
+            session._wrap_guard,
+            request,
+            None,
+            options,
+            self._begin_work,
+            self.finish_within,
+        )
+
+    def stop(self, waited: float) -> None:
+        super().stop(waited)
+        self._shards.stop()
+
+    def _serve(self) -> None:
+        self._shards.run()
+
+    def _work_under(self, guard: Guard) -> None:
+        call(self._work, guard, self._context.loop)
 
 
 #: Creates a task for one start of the service.

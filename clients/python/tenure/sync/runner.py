@@ -10,11 +10,11 @@ import math
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
 from ..connections.call import DEADLINE_SECONDS
 from ..connections.failover import CLOSED, inherited
-from ..elections.terms import CLOSE_SECONDS, Leadership
+from ..elections.terms import CLOSE_SECONDS
 from ..leases import blocks
 from ..leases.blocks import Block
 from ..leases.grant import Grant
@@ -42,6 +42,13 @@ def reject_event_loop() -> None:
         "this call of tenure.sync would block the running event loop: "
         "use `async with tenure.connect(...)` here, or move the code to asyncio.to_thread"
     )
+
+
+class Stoppable(Protocol):
+    """A call of `lead` or `shards`."""
+
+    def stop(self) -> None:
+        """Cancels its work, and makes it return. Does not wait."""
 
 
 class Call(Generic[Result]):
@@ -83,8 +90,8 @@ class Runner:
         self.short_locks = ShortLocks(session, self.soon)
         #: The open blocks of the session's guards, and the threads that entered them.
         self.blocks: dict[Block, threading.Thread] = {}
-        #: The running calls of `lead`, and their threads.
-        self._leaders: dict[Leadership, threading.Thread] = {}
+        #: The running calls of `lead` and `shards`, and their threads.
+        self._leaders: dict[Stoppable, threading.Thread] = {}
         #: The thread that closes the session when its own work has ended.
         self._closer: threading.Thread | None = None
         #: The blocks of plain locks that this thread must leave before that.
@@ -171,8 +178,8 @@ class Runner:
         return set(self.blocks.copy().values()) & set(threading.enumerate())
 
     @contextlib.contextmanager
-    def leading(self, leadership: Leadership) -> Iterator[None]:
-        """Surrounds a call of `lead`, which `close` stops and waits for."""
+    def leading(self, leadership: Stoppable) -> Iterator[None]:
+        """Surrounds a call of `lead` or `shards`, which `close` stops and waits for."""
         thread = self._leaders[leadership] = green.caller()
         try:
             yield

@@ -15,6 +15,7 @@ from ..configuration.arguments import Duration, check_parameters
 from ..configuration.namespace import DynamicNamespace
 from ..configuration.settings import Endpoints
 from ..connections.call import DEADLINE_SECONDS
+from ..elections.shards import RESTART_SECONDS, Options
 from ..leases.guard_base import Holding
 from ..outcome import Unavailable
 from ..runtime.fork import Process, process
@@ -24,6 +25,7 @@ from .election import Election
 from .guard import Guard, Guards, check_function
 from .runner import Runner, reject_event_loop
 from .schedule import run_schedule
+from .shards import Shards
 from .short_call import Take, prepare
 from .watch import Watcher
 
@@ -218,6 +220,27 @@ class Session:
             stop_margin=stop_margin,
         )
         run_schedule(schedule, self._runner, self._wrap_guard, work)
+
+    def shards(
+        self,
+        name: str,
+        work: Callable[[Guard], object],
+        *,
+        count: int,
+        restart_after: Duration = RESTART_SECONDS,
+        holder: str | None = None,
+        ttl: Duration = session.TTL_SECONDS,
+        namespace: str | None = None,
+        stop_margin: Duration | None = None,
+    ) -> None:
+        """Calls `work(guard)` for each shard of this process, each in a thread of its own, until the
+        session closes. It cancels the work as `guard.run` does. `tenure.Session.shards` has the
+        details."""
+        check_function("shards", work)
+        check_parameters("shards", work)
+        options = Options.of(count, ttl, stop_margin, restart_after)
+        request = self._inner._request(namespace, name, ttl, None)
+        Shards(self._runner, self._wrap_guard, request, holder, options, work).run()
 
     def election(
         self,

@@ -10,11 +10,13 @@ pub mod binary;
 mod frames;
 mod job_records;
 mod plans;
+mod shards;
 
 pub use frames::{ClientFrame, ServerFrame};
 pub use job_records::*;
 pub use plans::*;
 use serde::{Deserialize, Serialize};
+pub use shards::*;
 
 use crate::{
     call::*, claim_all::*, frame::*, inspect::*, jobs::*, members::*, namespaces::*, problem::*, read::*,
@@ -101,6 +103,8 @@ calls! {
     RunJob(RunJob) -> Requested, write, deadline_ms;
     /// Answered by `done`.
     PauseJob(PauseJob) -> Done, write, deadline_ms;
+    /// Answered by `shards`.
+    Shards(GetShards) -> Shards, read;
 }
 
 replies! {
@@ -161,6 +165,8 @@ replies! {
     JobRecords(JobRecordPage),
     /// The reply to run_job.
     Requested(RequestedRun),
+    /// The reply to shards.
+    Shards(ShardAdvice),
 }
 
 impl From<AnyClaim> for Call {

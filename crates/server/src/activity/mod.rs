@@ -95,6 +95,7 @@ impl Activity {
             bounds_ms: BOUNDS_MS.to_vec(),
             applications: self.rows.report(viewer),
             unstable_elections: elections.filter(|it| viewer.selects_election(it)).collect(),
+            troubled_shards: Vec::new(),
             silent_members: Vec::new(),
         }
     }

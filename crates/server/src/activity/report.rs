@@ -10,6 +10,7 @@ use utoipa::ToSchema;
 use super::clients::{self, ClientVersion};
 use super::elections::UnstableElection;
 use super::figures::{Episode, Figures, HOUR_MS, Hour, Refusal};
+use crate::shards::TroubledShards;
 
 /// A denied application is refused after this time without an accepted call. The alert
 /// `TenureApplicationRefused` has the same rule.
@@ -26,6 +27,9 @@ pub struct ActivityReport {
     pub applications: Vec<ApplicationActivity>,
     /// The elections whose leaders keep stopping.
     pub unstable_elections: Vec<UnstableElection>,
+    /// The pools of shards that need attention.
+    #[serde(default)]
+    pub troubled_shards: Vec<TroubledShards>,
     /// The members whose figures are missing, because they did not respond or are too old.
     pub silent_members: Vec<String>,
 }
@@ -71,7 +75,9 @@ impl ActivityReport {
     pub(crate) fn merged(mut self, others: Vec<ActivityReport>, has_details: bool) -> ActivityReport {
         let mut rows = std::mem::take(&mut self.applications);
         let mut elections = std::mem::take(&mut self.unstable_elections);
+        let mut pools = std::mem::take(&mut self.troubled_shards);
         for other in others {
+            pools.extend(other.troubled_shards);
             rows.extend(other.applications);
             elections.extend(other.unstable_elections);
         }
@@ -91,6 +97,11 @@ impl ActivityReport {
             if other.last_term.at_ms > own.last_term.at_ms {
                 own.last_term = other.last_term;
             }
+        });
+        let pool_of = |it: &TroubledShards| (it.namespace.clone(), it.name.clone());
+        self.troubled_shards = merge_by(pools, pool_of, |own, other| {
+            own.last_poll_ms = own.last_poll_ms.max(other.last_poll_ms);
+            own.stuck_holder = own.stuck_holder.take().or(other.stuck_holder);
         });
         self
     }

@@ -42,8 +42,12 @@ impl Viewer {
     }
 
     fn sees(&self, episode: &Episode) -> bool {
-        self.namespace.as_ref().is_none_or(|wanted| *wanted == episode.namespace)
-            && self.roots.as_ref().is_none_or(|roots| roots.iter().any(|root| is_under(root, &episode.name)))
+        self.sees_lease(&episode.namespace, &episode.name)
+    }
+
+    pub(crate) fn sees_lease(&self, namespace: &str, name: &str) -> bool {
+        self.namespace.as_ref().is_none_or(|wanted| wanted == namespace)
+            && self.roots.as_ref().is_none_or(|roots| roots.iter().any(|root| is_under(root, name)))
     }
 
     /// Credentials with one name can have different leases. A message names a lease, so a restricted

@@ -1,4 +1,4 @@
-//! The metrics of applications and elections. A member's [rows](crate::activity) limit their series.
+//! The metrics of applications, elections and shards. A member's [rows](crate::activity) limit their series.
 
 use std::time::Duration;
 
@@ -6,9 +6,10 @@ use super::metric::Kind::{Counter, Gauge, Histogram};
 use super::metric::{Metric, Series, Value};
 use super::sample::Sample;
 use crate::activity::ApplicationActivity;
+use crate::shards::TroubledShards;
 
-/// The most unstable elections that have a series.
-const ELECTIONS_MAX: usize = 100;
+/// The most elections or pools that have a series of one metric.
+const LEASES_MAX: usize = 100;
 
 pub(super) const APPLICATIONS: &[Metric] = &[
     Counter.of(
@@ -68,7 +69,7 @@ pub(super) const APPLICATIONS: &[Metric] = &[
         "tenure_election_unstable",
         "1 for an election whose leaders keep stopping. Other elections have no series.",
         |it| {
-            let series = it.activity.unstable_elections.iter().take(ELECTIONS_MAX).map(|election| {
+            let series = it.activity.unstable_elections.iter().take(LEASES_MAX).map(|election| {
                 Series::new(true)
                     .label("lease_namespace", &election.last_term.namespace)
                     .label("lease_name", &election.last_term.name)
@@ -76,7 +77,26 @@ pub(super) const APPLICATIONS: &[Metric] = &[
             series.collect()
         },
     ),
+    Gauge.of(
+        "tenure_shards_unowned",
+        "The shards of a pool that have no owner. Pools without any have no series.",
+        |it| by_pool(it, |pool| pool.unowned),
+    ),
+    Gauge.of(
+        "tenure_shards_failing",
+        "The shards of a pool whose work has failed in the last five minutes. Pools without any have no series.",
+        |it| by_pool(it, |pool| pool.failing),
+    ),
 ];
+
+fn by_pool(sample: &Sample, count: impl Fn(&TroubledShards) -> u32) -> Vec<Series> {
+    let pools = sample.activity.troubled_shards.iter().filter(|pool| count(pool) > 0);
+    let series = pools.take(LEASES_MAX).map(|pool| {
+        let series = Series::new(u64::from(count(pool)));
+        series.label("lease_namespace", &pool.namespace).label("lease_name", &pool.name)
+    });
+    series.collect()
+}
 
 fn by_application(sample: &Sample, read: impl Fn(&ApplicationActivity) -> Vec<Series>) -> Vec<Series> {
     let series = sample.activity.applications.iter().flat_map(|row| {

@@ -77,6 +77,7 @@ fn one_application() -> crate::ActivityReport {
         terms: 4,
         last_term,
     });
+    report.troubled_shards.push(crate::TroubledShards { unowned: 1, failing: 1, ..Default::default() });
     report
 }
 

@@ -101,6 +101,7 @@ pub(crate) struct Service {
     scans: search::ScanThread,
     calendars: calendars::Calendars,
     polls: polls::Polls,
+    shards: crate::shards::Pools,
     idle: idle_time::IdleTime,
     pub(crate) standbys: standbys::Standbys,
     cluster: u128,
@@ -140,6 +141,7 @@ impl Service {
             scans: search::ScanThread::default(),
             calendars: calendars::Calendars::default(),
             polls: polls::Polls::default(),
+            shards: crate::shards::Pools::default(),
             idle: idle_time::IdleTime::default(),
             standbys: standbys::Standbys::default(),
             cluster,
@@ -264,6 +266,7 @@ impl Service {
     pub(crate) fn needs_task(call: &Call) -> bool {
         use Call::{MayStart, PauseJob, Plan, Queue, Queues, RunJob, Schedule};
         matches!(call, Queue(_) | Queues(_) | Schedule(_) | Plan(_) | MayStart(_) | RunJob(_) | PauseJob(_))
+            || matches!(call, Call::Shards(_))
             || matches!(call, Call::Tokens(list) if list.change.is_none())
     }
 
@@ -272,6 +275,7 @@ impl Service {
         let result = match call {
             Call::Queue(it) => self.queue(caller, it).await.map(Reply::Queue),
             Call::Queues(it) => self.queues(caller, it).await.map(Reply::Queues),
+            Call::Shards(it) => self.shards(caller, it).await.map(Reply::Shards),
             Call::Schedule(it) => self.plan(caller, it.into()).await.map(|plan| Reply::Schedule(plan.step)),
             Call::Plan(it) => self.plan(caller, *it).await.map(Reply::Plan),
             Call::MayStart(it) => self.may_start(caller, *it).await.map(Reply::Verdict),

@@ -190,6 +190,7 @@ impl Service {
             return;
         }
         activity.rows.run_upkeep(now_ms);
+        self.shards.run_upkeep(now_ms, |pool, slots| self.slots_of(pool, slots));
         activity.grants.sweep(|notes| {
             self.map_in_table(notes, |table, now, &(token, since)| {
                 // A follower can learn of a grant before it has applied it.
@@ -204,7 +205,11 @@ impl Service {
         });
     }
 
-    fn map_in_table<T, U>(&self, items: &[T], map: impl Fn(&Table, Time, &T) -> Option<U>) -> Vec<U> {
+    pub(super) fn map_in_table<T, U>(
+        &self,
+        items: &[T],
+        map: impl Fn(&Table, Time, &T) -> Option<U>,
+    ) -> Vec<U> {
         let mut found = Vec::new();
         self.backend
             .peek(&mut |table, at| found.extend(items.iter().filter_map(|it| map(table, at.now, it))));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::calls::GetShards;
 use api::wire::{Code, GetQueue, Problem};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -46,6 +47,8 @@ pub(crate) enum PeerQuery {
     JujuListeners,
     /// The response is the result of [`super::Service::local_activity`].
     Activity(Viewer),
+    /// The response is the result of [`super::Service::local_shards`].
+    Shards(GetShards),
 }
 
 /// A list of queues, limited to the leases that its caller may see.
@@ -67,6 +70,8 @@ pub(super) struct PeerClient {
     pub(super) queue_reads: Arc<ConcurrencyLimit>,
     /// Limits the reads of the activity. Applications make them, and must not crowd out the status.
     pub(super) activity_reads: Arc<ConcurrencyLimit>,
+    /// Limits the polls of shards, which must not crowd out the reads of queues.
+    pub(super) shard_polls: Arc<ConcurrencyLimit>,
 }
 
 impl PeerClient {
@@ -76,6 +81,7 @@ impl PeerClient {
             overviews: ConcurrencyLimit::new(QUERIES_MAX),
             queue_reads: ConcurrencyLimit::new(QUERIES_MAX),
             activity_reads: ConcurrencyLimit::new(QUERIES_MAX),
+            shard_polls: ConcurrencyLimit::new(QUERIES_MAX),
         }
     }
 

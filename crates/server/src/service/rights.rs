@@ -46,6 +46,7 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Get(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Schedule(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Queue(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
+        Call::Shards(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Queues(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
         Call::Search(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
         Call::Report(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),

@@ -109,6 +109,8 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     for (call, path) in [("schedule", "schedule"), ("plan", "jobs/plan"), ("may_start", "jobs/may-start")] {
         put("read", None, (line.replace("schedule", path), None), call, schedule.clone());
     }
+    let line = format!("GET /v1/shards?{query}&holder=h&slots=2");
+    put("read", None, (line, None), "shards", with(json!({"holder": "h", "slots": 2})));
     let token = json!({"token": "999"});
     for verb in ["extend", "release"] {
         let body = with(token.clone());

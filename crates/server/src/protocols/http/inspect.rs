@@ -1,6 +1,6 @@
 //! HTTP handlers for queues, the search, the namespaces in use, and the caller's identity.
 
-use api::calls::Call;
+use api::calls::{Call, GetShards, ShardAdvice};
 use api::wire::{
     CallerIdentity, Contention, ErrorBody, GetQueue, LeaseQueue, ListQueues, NamespacesInUse, Search,
     SearchPage,
@@ -14,6 +14,19 @@ use crate::identity::Source;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::Json;
 use crate::protocols::reply::{json_or_problem, problem};
+
+/// Ask for a worker's share of a pool, and for the slots that it should hand over.
+#[utoipa::path(
+    get, path = "/v1/shards", tag = "leases", params(GetShards),
+    responses(
+        (status = 200, description = "What the worker does next", body = ShardAdvice),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 404, description = "`not_found`: the leader's version lacks this call", body = ErrorBody),
+    )
+)]
+pub(super) async fn shards(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::Shards).await
+}
 
 /// List the waiters of a lease in order, and show the age of its grant.
 #[utoipa::path(

@@ -78,6 +78,7 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/count", get(leases::count))
         .route("/v1/queue", get(inspect::queue))
         .route("/v1/queues", get(inspect::queues))
+        .route("/v1/shards", get(inspect::shards))
         .route("/v1/search", get(inspect::search))
         .route("/v1/schedule", get(jobs::schedule))
         .route("/v1/jobs", get(jobs::jobs))

@@ -42,7 +42,7 @@ use crate::protocols::session;
         inspect::whoami, status::diagnostics, openapi, inspect::queues, inspect::search, status::recent,
         jobs::schedule, jobs::report, jobs::jobs, jobs::forget_job, jobs::plan, jobs::may_start,
         jobs::job_records, jobs::register_job, jobs::report_attempt, jobs::run_job, jobs::pause_job,
-        invitations::list, invitations::change, invitations::join, activity::activity,
+        invitations::list, invitations::change, invitations::join, activity::activity, inspect::shards,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

@@ -48,6 +48,11 @@ impl Service {
 
     /// This member's part of [`Service::activity`]. The caller must have been authorized.
     pub(crate) fn local_activity(&self, viewer: &Viewer) -> ActivityReport {
-        self.access_control.activity.report(viewer, wall_millis())
+        let mut report = self.access_control.activity.report(viewer, wall_millis());
+        report.troubled_shards = self.shards.troubled();
+        report
+            .troubled_shards
+            .retain(|pool| viewer.name.is_none() && viewer.sees_lease(&pool.namespace, &pool.name));
+        report
     }
 }

@@ -20,6 +20,7 @@ mod run_now;
 mod schedule;
 mod search;
 pub(super) mod settings;
+mod shards;
 pub(super) mod timeouts;
 mod token_usage;
 pub(super) mod tokens;

@@ -1,5 +1,7 @@
 //! Reads of queues. Only the leader has them, so a follower asks the leader.
 
+use std::sync::Arc;
+
 use api::wire::{
     Code, Contention, GetQueue, GrantAge, HeldSlot, LeaseQueue, ListQueues, PoolQueue, Problem, QueueSummary,
     QueuedWaiter,
@@ -8,6 +10,7 @@ use lease::{Filter, Key, LeaseView, POOL_SLOTS_MAX, Table, Time};
 use replica::{PoolView, QueueView, Unavailable, WaiterView};
 use serde::de::DeserializeOwned;
 
+use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{Caller, Operation, Scope};
 use crate::metrics::QueryError;
 use crate::service::peer_query::{PeerQuery, QueuesQuery, admit};
@@ -23,7 +26,8 @@ impl Service {
         let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
         let _permit = self.permit(caller, Operation::Get, scope)?;
         validate(&request)?;
-        self.at_leader(&PeerQuery::Queue(request.clone()), || self.local_queue(&request)).await
+        let query = PeerQuery::Queue(request.clone());
+        self.at_leader(&self.peers.queue_reads, &query, || self.local_queue(&request)).await
     }
 
     /// The leases and pools that have waiters, as far as the caller may list them.
@@ -35,8 +39,11 @@ impl Service {
             rights::visible(caller, parse::filter(namespace.as_deref(), request.prefix.as_deref(), None)?);
         let limit = page::newest(request.limit)?;
         let query = QueuesQuery { namespace, prefix: filter.prefix, roots: filter.roots, limit };
-        let mut found =
-            self.at_leader(&PeerQuery::Queues(query.clone()), || self.local_queues(query)).await?;
+        let mut found = self
+            .at_leader(&self.peers.queue_reads, &PeerQuery::Queues(query.clone()), || {
+                self.local_queues(query)
+            })
+            .await?;
         if request.standbys && !found.queues.is_empty() {
             self.count_standbys(&mut found.queues).await?;
         }
@@ -58,8 +65,9 @@ impl Service {
 
     /// Returns the result of `local` if this member leads, and otherwise the leader's response to
     /// `query`.
-    async fn at_leader<T: DeserializeOwned>(
+    pub(super) async fn at_leader<T: DeserializeOwned>(
         &self,
+        limit: &Arc<ConcurrencyLimit>,
         query: &PeerQuery,
         local: impl FnOnce() -> Result<T, Problem>,
     ) -> Result<T, Problem> {
@@ -69,7 +77,7 @@ impl Service {
         if leader == self.welcome.member {
             return local();
         }
-        let _query = admit(&self.peers.queue_reads)?;
+        let _query = admit(limit)?;
         self.peers.query(leader, query).await.unwrap_or_else(|error| {
             let code = if matches!(error, QueryError::Unsupported) { Code::NotFound } else { Code::NoLeader };
             Err(Problem::new(code, format!("the queue is at the leader, member {leader}, but {error}")))
@@ -184,6 +192,6 @@ fn validate(request: &GetQueue) -> Result<(Key, usize), Problem> {
     Ok((parse::key(&request.namespace, &request.name)?, page::newest(request.limit)?))
 }
 
-fn no_leader() -> Problem {
+pub(super) fn no_leader() -> Problem {
     unavailable::unavailable(Unavailable::NoLeader, rand::random())
 }

@@ -1,0 +1,123 @@
+//! The polls of the workers of [shards](crate::shards). A follower asks the leader.
+
+use std::sync::Arc;
+
+use api::calls::{GetShards, ShardAdvice, ShardMove};
+use api::wire::Problem;
+use lease::{Holder, Key};
+
+use super::queues::no_leader;
+use crate::identity::{Caller, Operation, Scope};
+use crate::os::clock::wall_millis;
+use crate::service::peer_query::PeerQuery;
+use crate::service::{Service, parse};
+use crate::shards::{Plan, Slot, Snapshot, Waiter};
+
+/// The time between a worker's polls while slots move, and at rest.
+const CHANGING_MS: u64 = 100;
+const RESTING_MS: u64 = 1_000;
+/// The most waiters that a plan reads. That is enough for 4,096 workers.
+const WAITERS_MAX: usize = 8_192;
+
+impl Service {
+    /// The advice for one worker.
+    pub(crate) async fn shards(&self, caller: &Caller, request: GetShards) -> Result<ShardAdvice, Problem> {
+        let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
+        let _permit = self.permit(caller, Operation::Get, scope)?;
+        let (key, _) = validate(&request)?;
+        let query = PeerQuery::Shards(request.clone());
+        let (advice, is_worker) =
+            self.at_leader(&self.peers.shard_polls, &query, || self.local_shards(&request)).await?;
+        if is_worker {
+            self.shards.remember(&key, request.slots, wall_millis());
+        }
+        Ok(advice)
+    }
+
+    /// [`Service::shards`], if this member leads. The caller must have been authorized.
+    ///
+    /// Also returns whether the holder waits in the pool. A mere reader must not cause an alert.
+    pub(crate) fn local_shards(&self, request: &GetShards) -> Result<(ShardAdvice, bool), Problem> {
+        let (key, holder) = validate(request)?;
+        if !self.status().leads {
+            return Err(no_leader());
+        }
+        let now_ms = wall_millis();
+        let recent = self.shards.recent_plan(&key, request.slots, now_ms);
+        let plan = recent.clone().unwrap_or_else(|| Arc::new(Plan::new(&self.snapshot(&key, request.slots))));
+        let is_worker = plan.shares.contains_key(holder.as_str());
+        if is_worker {
+            self.shards.remember(&key, request.slots, now_ms);
+        }
+        if is_worker && recent.is_none() {
+            self.shards.record_plan(&key, &plan, now_ms);
+        }
+
+        let mut advice = ShardAdvice::default();
+        advice.share = plan.share_of(holder.as_str()) as u32;
+        for own in plan.moves.iter().filter(|it| it.from == holder.as_str()) {
+            let mut advised = ShardMove::default();
+            advised.slot = own.slot;
+            advised.token = own.token;
+            advised.to.clone_from(&own.to);
+            advice.moves.push(advised);
+        }
+        let interval_ms = if plan.is_changing { CHANGING_MS } else { RESTING_MS };
+        advice.wait_ms = interval_ms.max(self.shards.pace(now_ms));
+        advice.warnings = self.warnings(&key, &plan);
+        Ok((advice, is_worker))
+    }
+
+    /// The first `slots` slots of a pool, in this member's table.
+    pub(in crate::service) fn slots_of(&self, pool: &Key, slots: u32) -> Vec<Slot> {
+        let keys: Vec<_> = (0..slots).filter_map(|slot| pool.pool_slot(slot)).collect();
+        self.map_in_table(&keys, |table, _, key| {
+            let Some(lease) = table.get(key) else { return Some(Slot::Free) };
+            Some(match lease.grant {
+                Some(grant) => Slot::Held {
+                    holder: grant.holder.as_str().to_owned(),
+                    token: grant.token.as_u64(),
+                    value: grant.value.map(|value| value.as_str().to_owned()),
+                },
+                None if table.is_free(key) => Slot::Free,
+                None => Slot::Cooldown,
+            })
+        })
+    }
+
+    fn snapshot(&self, pool: &Key, slots: u32) -> Snapshot {
+        let waiters = self.backend.pool_queue(pool, WAITERS_MAX).map(|view| view.waiters).unwrap_or_default();
+        let waiters = self.map_in_table(&waiters, |_, now, waiter| {
+            waiter.live.then(|| Waiter {
+                holder: waiter.holder.as_str().to_owned(),
+                waited_ms: waiter.arrival.map_or(0, |arrival| arrival.at.until(now).as_millis()),
+                slots: waiter.slots.unwrap_or(slots),
+            })
+        });
+        Snapshot { slots: self.slots_of(pool, slots), waiters }
+    }
+
+    fn warnings(&self, pool: &Key, plan: &Plan) -> Vec<String> {
+        let name = pool.name.as_str();
+        let size = plan.other_size.iter().map(|(_, slots)| {
+            format!(
+                "{name:?} has {} shards here, and {slots} at another worker, so the two map keys to different \
+                 shards, and nothing is balanced: give all workers the same count",
+                plan.slots
+            )
+        });
+        let stuck = self.shards.stuck_holder(pool).map(|holder| {
+            format!(
+                "the shards of {name:?} are not balanced, because {holder:?} holds some and no longer waits \
+                 for others: end that process, or revoke its shards"
+            )
+        });
+        size.chain(stuck).collect()
+    }
+}
+
+fn validate(request: &GetShards) -> Result<(Key, Holder), Problem> {
+    let key = parse::key(&request.namespace, &request.name)?;
+    parse::slots(&key, request.slots)?;
+    Ok((key, parse::holder(&request.holder)?))
+}
