@@ -31,7 +31,7 @@ type Client struct {
 	stopCleanup  context.CancelFunc
 	mu           sync.Mutex     // orders the ends of these contexts with additions to the groups below
 	finishers    sync.WaitGroup // jobs with WithFinishWithin, until their end or cancellation
-	works        sync.WaitGroup // terms of Lead whose work runs, and calls of Do and of jobs
+	works        sync.WaitGroup // terms whose work runs, and calls of Do and of jobs
 	tasks        sync.WaitGroup // calls, leases and cleanups
 	overruns     sync.WaitGroup // leases whose work outlasts Close; only tasks add to it
 	chores       chores
@@ -107,10 +107,10 @@ func newClient(cluster *cluster) *Client {
 // the releases for at most the request timeout, less the time that [Election.Lead] has just waited
 // for its own release. Stop the work under the leases first.
 //
-// Before that, Close cancels each job and the work of each [Client.Do] and [Election.Lead], and waits
-// up to 3 s for them. If one still runs then, its leases count as lost, but the client extends them
-// until it returns, so that no successor overlaps it. That also applies to a work that calls Close
-// itself. A job with [WithFinishWithin] first gets that time to finish.
+// Before that, Close cancels each job and the work of each [Client.Do], [Election.Lead] and
+// [Client.Shards], and waits up to 3 s for them. If one still runs then, its leases count as lost, but
+// the client extends them until it returns, so that no successor overlaps it. That also applies to a
+// work that calls Close itself. A job with [WithFinishWithin] first gets that time to finish.
 func (c *Client) Close() error {
 	c.endWorks()
 	c.mu.Lock()

@@ -85,6 +85,13 @@ func (c *cluster) defaultHolder() string {
 	return c.holder
 }
 
+// hasFixedHolder reports whether the credential allows only one holder name.
+func (c *cluster) hasFixedHolder() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.isUnit
+}
+
 func (c *cluster) hasVersion(version int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,6 +19,10 @@
 //	election := tenure.NewElection(client, "billing/leader", tenure.WithRestartAfter(5*time.Second))
 //	return election.Lead(ctx, serve)
 //
+// [Client.Shards] spreads numbered shards evenly over the replicas:
+//
+//	return client.Shards(ctx, "billing/outbox", 256, relay)
+//
 // [Client.Schedule] runs each occurrence of a job on one of the replicas:
 //
 //	return client.Schedule(ctx, "nightly", "0 3 * * *", "Europe/London", backUp, tenure.WithAttempts(4))

@@ -29,7 +29,8 @@ var (
 	ErrLost = errors.New("tenure: the lease is lost")
 	// ErrReleased is the cause of a lease's context after Unlock or Transfer.
 	ErrReleased = errors.New("tenure: the lease was released")
-	// ErrRevoked is the cause of the work's context when [Election.Lead] learns of a revoke.
+	// ErrRevoked is the cause of the work's context when [Election.Lead] or [Client.Shards] learns
+	// of a revoke.
 	ErrRevoked = errors.New("tenure: the lease was revoked")
 	// ErrTimedOut matches the error of a job that [WithMaxTime] has cancelled, and its context's cause.
 	ErrTimedOut = errors.New("tenure: the job has timed out")

@@ -70,26 +70,17 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 	o.timeout, o.waitEnd = clock.Never, clock.Never
 	o.isService = true
 	for nextAt := clock.Now(); clock.SleepUntil(ctx, nextAt); {
-		nextAt = clock.Now() + backoffMin
-		lease, err := e.client.lock(ctx, e.name, o)
-		switch problem := problemOf(err); {
-		case err == nil:
-			isFinal, err := e.runTerm(ctx, lease, work)
-			if isFinal {
-				return err
-			}
-			if err != nil {
-				nextAt = max(nextAt, clock.Now()+min(*o.restartAfter, clock.Never))
-			}
-		case ctx.Err() != nil || errors.Is(err, ErrClosed):
-			return nil
-		case fatalError(err) != nil:
-			return fatalError(err)
-		case problem.is("cooldown"):
-			nextAt = max(nextAt, clock.Now()+min(problem.Remaining.Duration(), campaignPauseMax))
-		default:
-			e.client.log.Warn("tenure: a campaign has failed; still trying", "lease", e.name, "error", err)
-			nextAt = clock.Now() + campaignPauseMax
+		lease, err := e.client.campaign(ctx, e.name, o)
+		if lease == nil {
+			return err
+		}
+		nextAt = lease.claimant.began + backoffMin
+		isFinal, err := e.runTerm(ctx, lease, work)
+		if isFinal {
+			return err
+		}
+		if err != nil {
+			nextAt = max(nextAt, clock.Now()+min(*o.restartAfter, clock.Never))
 		}
 	}
 	return nil
@@ -98,13 +89,7 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 // runTerm runs work, and releases the lease. isFinal is true if Lead must return err. Any
 // other error is a failure of work under WithRestartAfter.
 func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFinal bool, err error) {
-	defer func() {
-		_ = lease.end(ErrReleased, handover{})
-		if !errors.Is(err, ErrOtherCluster) {
-			// Wait, because the process may be about to end.
-			e.client.shutdownBudget.spend(func() { _ = lease.Unlock(context.Background()) })
-		}
-	}()
+	defer func() { lease.endTerm(handover{}, err) }()
 	isAdmitted := e.client.beginWork(e.client.working)
 	defer func() {
 		e.lease.Store(nil)
@@ -120,17 +105,12 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	defer cancel(nil)
 	e.lead.Store(&leadState{isRunning: true, term: lease, resign: func() { cancel(errResigned) }})
 	e.lease.Store(lease)
-	context.AfterFunc(lease.ending, func() {
-		if lease.Held() {
-			cancel(ErrRevoked)
-		}
-	})
-	term, ended := supervise(term, lease)
+	term, ended := superviseTerm(term, cancel, lease)
 	defer ended()
 	if !lease.Held() {
 		return false, nil // Its release may already have been sent.
 	}
-	go lease.watchGrant(term)
+	go keepWatching(term, lease.followGrant)
 	go func() {
 		if err := e.client.cluster.awaitOtherCluster(term, clock.Never); err != nil {
 			cancel(err)
@@ -146,7 +126,7 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	wasTaken := lease.isEnding() && context.Cause(lease.ending) != ErrReleased
 	wasStopped := context.Cause(term) == errResigned || errors.Is(context.Cause(term), errStopMargin)
 	wasCancelled := ctx.Err() != nil || foreign != nil || wasTaken || wasStopped
-	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
+	if isCancellation(term, err) {
 		err = nil
 	}
 	if err == nil {

@@ -58,7 +58,7 @@ func (l *Lease) Holder() string { return l.claimant.holderName() }
 // each protected resource before the first read, and with every write.
 func (l *Lease) Token() uint64 { return l.claimant.grant.Token }
 
-// Slot returns the number of the slot, or -1 if the lease was taken without [WithSlots].
+// Slot returns the number of the slot, or -1 if the lease is not from [WithSlots] or [Client.Shards].
 func (l *Lease) Slot() int {
 	if slot := l.claimant.grant.Slot; slot != nil {
 		return *slot

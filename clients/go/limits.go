@@ -139,6 +139,20 @@ const (
 	cooldownFloor = 10 * time.Second
 )
 
+// Limits of Shards; see docs/internals/writing-a-client.md.
+const (
+	// A worker keeps an acquire open for each slot that it lacks, within these limits.
+	shardWaitersMin = 2
+	shardWaitersMax = 32
+	// The time from a poll to the next after a grant, and after an error.
+	shardPollMin = 100 * time.Millisecond
+	shardPoll    = time.Second
+	// The default pause before a work starts again.
+	shardRestartDefault = 5 * time.Second
+	// A work that has run for this long no longer counts as failing.
+	shardRecovery = 5 * time.Minute
+)
+
 // discountDrift shortens d by the largest allowed drift between two clocks.
 func discountDrift(d time.Duration) time.Duration {
 	return time.Duration(d.Milliseconds()*990/1010) * time.Millisecond

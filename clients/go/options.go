@@ -25,8 +25,8 @@ type options struct {
 	catchUp       *time.Duration
 	restartAfter  *time.Duration
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
-	isService     bool          // the call is Lead or Schedule
-	isStandby     bool          // the call is a campaign
+	isService     bool          // the call is Lead, Shards or Schedule
+	isStandby     bool          // the call is a campaign, or Shards
 	isOnceEach    bool          // the call is OnceEach
 	scheduler     *scheduler    // set if the call is Schedule
 	cron, zone    string        // for the reports of Schedule
@@ -54,7 +54,8 @@ func WithTimeout(timeout time.Duration) Option {
 
 // WithStopMargin gives a job or the work of [Election.Lead] time to stop. If no extend succeeds, its
 // context is cancelled this long before its lease is lost, with a [*LostError] as the cause. The
-// default is 0, except in [Client.Schedule]. The maximum is half of the ttl. Other calls reject it.
+// default is 0, but a fifth of the ttl in [Client.Schedule] and [Client.Shards]. The maximum is half
+// of the ttl. Other calls reject it.
 func WithStopMargin(d time.Duration) Option { return func(o *options) { o.stopMargin = d } }
 
 // CountFailures makes [Client.OnceEach], [Client.OnceFor] and [Client.Once] treat a failed job as
@@ -76,7 +77,8 @@ func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 func WithMaxTime(d time.Duration) Option { return func(o *options) { o.maxTime = d } }
 
 // WithRestartAfter keeps [Election.Lead] running if its work returns an error. Lead then releases
-// the lease, pauses this long, and campaigns again. Only [NewElection] accepts this option.
+// the lease, pauses this long, and campaigns again. [Client.Shards] keeps the shard during the
+// pause, and its default is 5 s. Other calls reject this option.
 func WithRestartAfter(d time.Duration) Option { return func(o *options) { o.restartAfter = &d } }
 
 // canWait reports whether the call may start another wait.
@@ -85,7 +87,7 @@ func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitE
 // rejectWorkOptions is for calls that apply neither a stop margin nor a time limit.
 func (o options) rejectWorkOptions() error {
 	if o.stopMargin != 0 {
-		return invalid("bad_request", "only jobs and Lead have a stop margin: remove WithStopMargin")
+		return invalid("bad_request", "only jobs, Lead and Shards have a stop margin: remove WithStopMargin")
 	}
 	return o.rejectMaxTime()
 }
@@ -124,7 +126,7 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 			"and WithReportMessages: remove the option")
 	}
 	if o.restartAfter != nil && !o.isStandby {
-		return o, invalid("bad_request", "only Lead restarts its work: remove WithRestartAfter")
+		return o, invalid("bad_request", "only Lead and Shards restart their work: remove WithRestartAfter")
 	}
 	if d := o.restartAfter; d != nil && *d != 0 && *d < time.Millisecond {
 		return o, invalid("bad_request", "WithRestartAfter(%v) is out of range: use 0, or at least 1ms, as in 5*time.Second", *d)

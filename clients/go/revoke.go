@@ -41,8 +41,8 @@ func (l *Lease) Ending() <-chan struct{} {
 }
 
 // RevokeReason returns the operator's reason for a revoke, or "" if the client does not have it. The
-// client has it in a term of [Election.Lead], and after a revoke with Now. Otherwise read
-// [Grant.Ending].
+// client has it in the work of [Election.Lead] and [Client.Shards], and after a revoke with Now.
+// Otherwise read [Grant.Ending].
 func (l *Lease) RevokeReason() string {
 	if end := problemOf(l.Err()).End; end != nil && end.Token == l.Token() {
 		return end.Reason
@@ -75,12 +75,12 @@ func (l *Lease) noteEnd(end *End) {
 	_ = l.end(l.lostBy(&Error{Kind: ErrRefused, Problem: problem}), handover{})
 }
 
-// watchGrant learns of a revoke before the next extend does. The extends remain the safeguard, so a
-// failure here only delays the notice.
-func (l *Lease) watchGrant(ctx context.Context) {
+// keepWatching calls follow again and again, to learn of a revoke before the next extend does. The
+// extends remain the safeguard, so a failure here only delays the notice.
+func keepWatching(ctx context.Context, follow func(context.Context) error) {
 	for pause := backoffMin; ; pause = min(2*pause, campaignPauseMax) {
 		start := clock.Now()
-		err := l.followGrant(ctx)
+		err := follow(ctx)
 		if clock.Now()-start > campaignPauseMax {
 			pause = backoffMin // A proxy may close every idle stream.
 		}
@@ -102,13 +102,15 @@ func (l *Lease) followGrant(ctx context.Context) error {
 	case state.Held.Ending != nil:
 		l.noteRevoke(*state.Held.Ending)
 	}
-	return client.watchOnce(ctx, l.Name(), state.Revision, func(event Event) {
-		switch {
-		case event.Token != l.Token():
-		case event.Kind == "ending":
-			l.noteRevoke(event.Reason)
-		case event.Kind == "ended":
-			l.noteEnd(&End{Holder: event.Holder, Token: event.Token, Why: event.Why, Reason: event.Reason})
-		}
-	})
+	return client.watchOnce(ctx, client.query("name", l.Name()), state.Revision, l.noteEvent)
+}
+
+func (l *Lease) noteEvent(event Event) {
+	switch {
+	case event.Token != l.Token():
+	case event.Kind == "ending":
+		l.noteRevoke(event.Reason)
+	case event.Kind == "ended":
+		l.noteEnd(&End{Holder: event.Holder, Token: event.Token, Why: event.Why, Reason: event.Reason})
+	}
 }

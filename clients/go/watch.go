@@ -105,9 +105,9 @@ func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter
 
 // watchOnce reads one stream until it fails. The failure has no effect on the member or the
 // connections that other calls use.
-func (c *Client) watchOnce(ctx context.Context, name string, after uint64, handle func(Event)) error {
+func (c *Client) watchOnce(ctx context.Context, query url.Values, after uint64, handle func(Event)) error {
 	yield := func(event Event, _ error) bool { handle(event); return true }
-	w := watcher{cluster: c.cluster, query: c.query("name", name), after: after, yield: yield}
+	w := watcher{cluster: c.cluster, query: query, after: after, yield: yield}
 	return w.stream(ctx, c.cluster.pick())
 }
 

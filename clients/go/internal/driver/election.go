@@ -73,6 +73,15 @@ func (r request) work(ctx context.Context, lease *tenure.Lease) error {
 	return ctx.Err()
 }
 
+func (r request) shardWork(ctx context.Context, lease *tenure.Lease) error {
+	if r.FailSlot == nil || *r.FailSlot != lease.Slot() {
+		return r.work(ctx, lease)
+	}
+	r.report("started", lease)
+	r.report("stopped", lease)
+	return errWork
+}
+
 // linger is the end of a cancelled work or job.
 func (r request) linger(lease *tenure.Lease) {
 	r.report("cancelled", lease)
@@ -83,5 +92,10 @@ func (r request) linger(lease *tenure.Lease) {
 }
 
 func (r request) report(event string, lease *tenure.Lease) {
-	write(response{"event": r.ID, event: fmt.Sprint(lease.Token())})
+	line := response{"event": r.ID, event: fmt.Sprint(lease.Token())}
+	if r.Op == "shards" {
+		line["slot"] = lease.Slot()
+		line["at_ms"] = float64(time.Now().UnixMicro()) / 1000
+	}
+	write(line)
 }

@@ -31,6 +31,7 @@ type request struct {
 	Linger                           *tenure.Millis `json:"linger_ms"`
 	StopMargin                       int64          `json:"stop_margin_ms"`
 	RestartAfter                     *tenure.Millis `json:"restart_after_ms"`
+	FailSlot                         *int           `json:"fail_slot"`
 	Names                            []string
 	Ms                               tenure.Millis
 	TTL                              tenure.Millis  `json:"ttl_ms"`
@@ -191,6 +192,8 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return d.elect(ctx, r, g)
 	case "lead":
 		return d.lead(ctx, r)
+	case "shards":
+		return orUsage(response{}, d.client.Shards(ctx, r.Name, r.Count, r.shardWork, opts...))
 	case "health":
 		health := d.election(r.Call).Health()
 		return response{"healthy": health.Healthy, "leading": health.Leading, "connected": d.election(r.Call).Connected()}, nil

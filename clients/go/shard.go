@@ -1,0 +1,116 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"tenure/internal/clock"
+)
+
+// failurePrefix starts the value of a shard whose work fails. The cluster counts such grants.
+const failurePrefix = "failing: "
+
+var errMoved = errors.New("tenure: the shard moves to another worker")
+
+// shard is one term of Shards. Its work starts again and again under the same grant. If a failure
+// ended the term, a broken worker would become the poorest, and attract healthy shards.
+type shard struct {
+	lease     *Lease
+	log       *slog.Logger
+	ctx       context.Context // ends with the worker, at a move, or at a revoke
+	cancel    context.CancelCauseFunc
+	successor atomic.Pointer[string] // the last holder that a poll has named, if any
+	value     string                 // the published value; empty unless the work has failed
+}
+
+func newShard(worker context.Context, lease *Lease) *shard {
+	s := &shard{lease: lease, log: lease.claimant.client.log.With("lease", lease.Name(), "token", lease.Token())}
+	s.ctx, s.cancel = context.WithCancelCause(worker)
+	return s
+}
+
+// moveTo cancels the work. The transfer waits until the work has ended.
+func (s *shard) moveTo(holder string) {
+	s.successor.Store(&holder)
+	s.cancel(errMoved)
+}
+
+// run returns when the term is cancelled, and its work has ended.
+func (s *shard) run(work Work) {
+	client := s.lease.claimant.client
+	if !client.beginWork(client.working) {
+		return
+	}
+	defer client.works.Done()
+	term, ended := superviseTerm(s.ctx, s.cancel, s.lease)
+	defer ended()
+	returned := make(chan struct{})
+	defer close(returned)
+	defer context.AfterFunc(term, func() { s.warnIfSlow(returned) })()
+
+	pause := min(max(*s.lease.claimant.restartAfter, backoffMin), clock.Never)
+	for term.Err() == nil && !s.lease.isEnding() {
+		err := s.call(term, work)
+		restartAt := clock.Now() + pause
+		switch {
+		case term.Err() != nil || s.lease.isEnding():
+			if err != nil && !isCancellation(term, err) {
+				s.log.Warn("tenure: the cancelled work has failed", "error", err)
+			}
+			return
+		case err != nil:
+			s.log.Warn("tenure: the work of a shard has failed; starting it again after a pause", "error", err, "pause", pause)
+			s.publish(term, failurePrefix+typeName(err)) // A message can hold secrets.
+		default:
+			s.log.Warn("tenure: the work of a shard has returned; starting it again after a pause", "pause", pause)
+			s.publish(term, "")
+		}
+		clock.SleepUntil(term, restartAt)
+	}
+}
+
+// call runs the work once. If the work lasts, it no longer counts as failing.
+func (s *shard) call(term context.Context, work Work) error {
+	recovered := make(chan struct{})
+	recovery := time.AfterFunc(shardRecovery, func() {
+		defer close(recovered)
+		s.publish(term, "")
+	})
+	defer func() {
+		if !recovery.Stop() {
+			<-recovered
+		}
+	}()
+	return work(term, s.lease)
+}
+
+func (s *shard) publish(term context.Context, value string) {
+	if value == s.value {
+		return
+	}
+	s.value = value
+	if s.lease.SetValue(term, value) != nil {
+		s.value = "unknown" // The end of the next call sends its value again.
+	}
+}
+
+func (s *shard) warnIfSlow(returned <-chan struct{}) {
+	select {
+	case <-returned:
+	case <-time.After(s.lease.claimant.ttl):
+		s.log.Warn("tenure: the work of a shard still runs one ttl after its cancellation, so the shard cannot move")
+	}
+}
+
+// end transfers or releases the grant. The work must have ended.
+func (s *shard) end() {
+	var how handover
+	if successor := s.successor.Load(); successor != nil {
+		how.successor = *successor
+	}
+	s.cancel(nil)
+	s.lease.endTerm(how, context.Cause(s.ctx))
+}
