@@ -32,6 +32,7 @@ const RESPONSES = [
   "RequestedRun",
   "RevokeResponse",
   "SchedulePlan",
+  "ShardAdvice",
   "StartVerdict",
   "Welcome",
 ];

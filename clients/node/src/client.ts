@@ -1,11 +1,12 @@
 import { isLocked } from "./connections/problems.js";
 import { type Command, type Query, withQuery } from "./connections/wire.js";
 import { Election } from "./election.js";
+import { runShards } from "./elections/shards.js";
 import { RefusedError, usageError } from "./errors.js";
 import { runOnceEach, runOnceFor } from "./jobs/occurrence.js";
 import { runOnce } from "./jobs/once.js";
 import { Scheduler } from "./jobs/scheduler.js";
-import type { Job, Lease, LeaseGroup, ScheduledJob, Work } from "./lease.js";
+import type { Job, Lease, LeaseGroup, ScheduledJob, Shard, Work } from "./lease.js";
 import { lockAll } from "./leases/group.js";
 import { HeldLease } from "./leases/held-lease.js";
 import type { Keeper } from "./leases/keeper.js";
@@ -26,6 +27,7 @@ import type {
   PageOptions,
   RevokeOptions,
   ScheduleOptions,
+  ShardsOptions,
   WatchOptions,
 } from "./options.js";
 import type { OccurrenceResult, OnceResult } from "./results.js";
@@ -176,6 +178,23 @@ export class Client implements AsyncDisposable {
     return this.session.call(() => runOnce(this.session, parseName("name", name), options, job));
   }
 
+  /**
+   * Makes this call one of the workers that share the leases `NAME/0` to `NAME/(count-1)` evenly. It
+   * runs `work` for each shard that it holds, for a service's whole life. The call adds a random
+   * suffix to its holder name, unless the credential allows only one name.
+   *
+   * It aborts `shard.signal` after a loss or a revoke, and when the shard must move to another
+   * worker. The shard moves only after its work has ended. If the work throws or returns by itself,
+   * the call warns, and starts it again under the same grant. While the work keeps failing, the
+   * lease's value shows the type of its error.
+   *
+   * `options.signal` and `close()` shut it down: it aborts all work, releases each shard when its
+   * work has ended, and resolves. It rejects only with errors that waiting cannot cure.
+   */
+  shards(name: string, options: ShardsOptions, work: (shard: Shard) => unknown): Promise<void> {
+    return this.session.call(() => runShards(this.session, parseName("name", name), options, work));
+  }
+
   /** Creates a candidate or observer in the election for a lease. */
   election(name: string): Election {
     return new Election(this.session, parseName("name", name));
@@ -258,10 +277,10 @@ export class Client implements AsyncDisposable {
    * the request timeout, less the time that `lead` has just waited for its own release. An
    * unreleased lease ends after its ttl. Stop the work under `lock` and `lockAll` first.
    *
-   * `close` itself cancels jobs and the callbacks of `withLock` and `lead`, and waits 3 s for them.
-   * If one still runs then, its lease counts as lost, but the client extends it until the work
-   * ends, so that no successor overlaps it. Calls that `close` has ended reject only after it has
-   * returned, so an unhandled rejection cannot prevent a release.
+   * `close` itself cancels jobs and the callbacks of `withLock`, `lead` and `shards`, and waits 3 s
+   * for them. If one still runs then, its lease counts as lost, but the client extends it until the
+   * work ends, so that no successor overlaps it. Calls that `close` has ended reject only after it
+   * has returned, so an unhandled rejection cannot prevent a release.
    *
    * A running job with `finishWithinMs` is cancelled, and waited for, that much later.
    */

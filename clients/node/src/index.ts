@@ -15,7 +15,7 @@ export {
   UsageError,
 } from "./errors.js";
 export { occurrenceKey } from "./jobs/keys.js";
-export type { Job, Lease, LeaseGroup, ReleaseOptions, ScheduledJob, Work } from "./lease.js";
+export type { Job, Lease, LeaseGroup, ReleaseOptions, ScheduledJob, Shard, Work } from "./lease.js";
 export { isBusy, isNotAcquired } from "./leases/not-acquired.js";
 export type { LeaseEvent, LeaseState, Problem, Schemas } from "./messages.js";
 export type {
@@ -32,6 +32,7 @@ export type {
   PageOptions,
   RevokeOptions,
   ScheduleOptions,
+  ShardsOptions,
   Unit,
   WatchOptions,
 } from "./options.js";

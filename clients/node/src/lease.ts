@@ -85,3 +85,9 @@ export interface LeaseGroup extends AsyncDisposable {
 
 /** A `Job` that also gets the scheduled time of its occurrence. */
 export type ScheduledJob = (lease: Lease, key: string, scheduledAt: Date) => unknown;
+
+/** The lease of one shard, which the work of `shards` gets. */
+export interface Shard extends Lease {
+  /** The number of the shard, from 0 to `count - 1`. */
+  readonly slot: number;
+}

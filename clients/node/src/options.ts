@@ -113,6 +113,20 @@ export interface LeadOptions extends Omit<JobOptions, "timeoutMs" | "signal"> {
   restartAfterMs?: number;
 }
 
+export interface ShardsOptions extends Pick<LeaseOptions, "ttlMs" | "holder" | "independent"> {
+  /** The number of shards: 1 to 1,024. All workers need the same count. */
+  count: number;
+  /** The pause before a work that has failed or returned starts again. Default: 5,000. */
+  restartAfterMs?: number;
+  /**
+   * The time that the work needs to stop. If no extend succeeds, `lease.signal` aborts this long
+   * before the shard is lost. Default: a fifth of the ttl. The maximum is half of the ttl.
+   */
+  stopMarginMs?: number;
+  /** Shuts `shards` down. */
+  signal?: AbortSignal;
+}
+
 export interface OnceOptions extends JobOptions {
   /** Runs start at least 90% of this time apart: 1 s to 366 days. */
   periodMs: number;

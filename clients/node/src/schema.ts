@@ -945,6 +945,35 @@ export interface components {
             /** @description The time zone. */
             zone: string;
         };
+        /** @description What a worker does next. Wrong or missing advice costs only balance. */
+        ShardAdvice: {
+            /** @description The slots whose work it should stop, and then transfer. */
+            moves: components["schemas"]["ShardMove"][];
+            /**
+             * Format: int32
+             * @description How many slots it should have. It keeps an acquire open for each that it lacks: 2 to 32.
+             */
+            share: number;
+            /**
+             * Format: int64
+             * @description The time until its next poll.
+             */
+            wait_ms: number;
+            /** @description Why the shares cannot become even. The worker logs each message when it first appears. */
+            warnings: string[];
+        };
+        /** @description One slot that should go to another worker. */
+        ShardMove: {
+            /**
+             * Format: int32
+             * @description The slot's number.
+             */
+            slot: number;
+            /** @description The holder to which it goes. */
+            to: string;
+            /** @description The token of the worker's grant. */
+            token: bigint;
+        };
         /** @description The source and age of a stale read. */
         Stale: {
             /**

@@ -37,6 +37,7 @@ interface Request {
   why?: string;
   now?: boolean;
   fail?: boolean;
+  fail_slot?: number;
   to: string;
   after: string;
   slots: number;
@@ -228,6 +229,25 @@ async function lead(request: Request, election: Election): Promise<object> {
   return {};
 }
 
+async function runShards(request: Request): Promise<object> {
+  const { id, holder, count, ttl_ms: ttlMs, restart_after_ms: restartAfterMs } = request;
+  const options = { holder, count, ttlMs, restartAfterMs, ...stopOptions(request) };
+  await client.shards(request.name, options, async ({ slot, token, signal }) => {
+    const report = (event: string): void =>
+      emit(id, { [event]: String(token), slot, at_ms: Date.now() });
+    report("started");
+    if (slot === request.fail_slot) {
+      report("stopped");
+      throw WORK_FAILED;
+    }
+    await aborted(signal);
+    report("cancelled");
+    await sleep(request.linger_ms ?? 0);
+    report("stopped");
+  });
+  return {};
+}
+
 async function handleElection(request: Request, options: LeaseOptions): Promise<object> {
   const { id, name, value } = request;
   const candidate = (): Election => elections.set(id, client.election(name)).get(id)!;
@@ -288,6 +308,8 @@ async function handle(request: Request): Promise<object> {
     }
     case "schedule":
       return runSchedule(request);
+    case "shards":
+      return runShards(request);
     case "finish":
       runs.get(request.token)!(request.failure);
       return {};

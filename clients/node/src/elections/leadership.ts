@@ -4,16 +4,14 @@
 //
 // One loop awaits each step, so two works never overlap, and no release precedes the end of a work.
 
-import { hasCode, isDone, problemOf } from "../connections/problems.js";
 import type { Work } from "../lease.js";
-import type { Keeper } from "../leases/keeper.js";
 import { lock } from "../leases/lock.js";
-import { SERVICE_OPTIONS, canOutlast, untilShutdown } from "../leases/service.js";
+import { SERVICE_OPTIONS, untilShutdown } from "../leases/service.js";
 import type { Session } from "../leases/session.js";
 import type { LeadOptions } from "../options.js";
 import type { Health } from "../results.js";
 import { now, sleepUntil } from "../runtime/clock.js";
-import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX, PERIOD_MAX } from "../runtime/limits.js";
+import { BACKOFF_MIN, PERIOD_MAX } from "../runtime/limits.js";
 import { messageOf } from "../runtime/thrown.js";
 import {
   type Terms,
@@ -22,7 +20,8 @@ import {
   checkRange,
   parseTerms,
 } from "../settings/arguments.js";
-import { Term } from "./term.js";
+import { keepTrying } from "./campaign.js";
+import { Term, endTerm } from "./term.js";
 
 /** One call of `lead`. */
 export class Leadership {
@@ -74,11 +73,13 @@ export class Leadership {
 
   async #loop<T>(terms: Terms, work: Work<T>, shutdown: AbortSignal): Promise<T | undefined> {
     for (;;) {
-      const keeper = await this.#campaign(terms, shutdown);
+      const keeper = await keepTrying(this.session, shutdown, () =>
+        lock(this.session, this.name, terms),
+      );
       if (!keeper) return undefined;
       let pause = 0;
       try {
-        const end = await (this.term = new Term(keeper, shutdown)).run(work);
+        const end = await (this.term = new Term(keeper, shutdown)).run(work, { watches: true });
         if (end.outcome === "returned") return end.result;
         if (end.outcome === "failed") {
           if (terms.restartAfterMs === undefined) throw end.error;
@@ -86,37 +87,10 @@ export class Leadership {
         }
       } finally {
         this.term = undefined;
-        // The release continues in the background if it fails, or cannot reach its cluster.
-        const release = keeper.giveUp().catch(() => {});
-        if (!this.session.cluster.otherCluster()) await this.session.shutdownBudget.spend(release);
+        await endTerm(keeper);
       }
       // Terms that end at once must not flood the cluster.
       await sleepUntil(Math.max(now() + pause, keeper.since + BACKOFF_MIN), shutdown);
     }
   }
-
-  /** Returns undefined on shutdown. */
-  async #campaign(terms: Terms, shutdown: AbortSignal): Promise<Keeper | undefined> {
-    for (
-      let pause = BACKOFF_MIN;
-      !shutdown.aborted;
-      pause = Math.min(2 * pause, CAMPAIGN_PAUSE_MAX)
-    ) {
-      try {
-        return await lock(this.session, this.name, terms);
-      } catch (error) {
-        if (shutdown.aborted) break;
-        if (!canOutlast(this.session, error)) throw error;
-        await sleepUntil(now() + pauseAfter(error, pause), shutdown);
-      }
-    }
-    return undefined;
-  }
-}
-
-function pauseAfter(error: unknown, backoff: number): number {
-  const problem = problemOf(error);
-  if (isDone(problem)) return Math.min((problem?.remaining_ms ?? backoff) + 10, CAMPAIGN_PAUSE_MAX);
-  // The next attempt goes to another member, and a rejection by all should show soon.
-  return hasCode(problem, "unauthenticated") ? Math.min(backoff, 1000) : backoff;
 }

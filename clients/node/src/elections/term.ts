@@ -1,24 +1,21 @@
-import { hasCode, refusalOf } from "../connections/problems.js";
 import { LeaseLostError, OtherClusterError } from "../errors.js";
 import type { Lease, Work } from "../lease.js";
 import { Cancellation } from "../leases/cancellation.js";
 import { HeldLease } from "../leases/held-lease.js";
-import type { Keeper } from "../leases/keeper.js";
+import type { Handover, Keeper } from "../leases/keeper.js";
 import { enclose } from "../leases/nesting.js";
 import { noteThrownByWork } from "../leases/not-acquired.js";
-import { watch } from "../leases/watch.js";
-import type { Schemas } from "../messages.js";
-import { now, sleepUntil } from "../runtime/clock.js";
-import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "../runtime/limits.js";
+import type { LeaseEvent, LeaseState, Schemas } from "../messages.js";
 import { isError, traceOf } from "../runtime/thrown.js";
 import { warn } from "../runtime/warnings.js";
+import { keepWatching } from "./revokes.js";
 
 type TermEnd<T> =
   | { outcome: "returned"; result?: T }
   | { outcome: "failed"; error: unknown }
   | { outcome: "cancelled" };
 
-/** One term of `lead`: the work under one grant, and a watch for the revoke of that grant. */
+/** One term of `lead` or `shards`: the work under one grant, which stops at a revoke. */
 export class Term {
   readonly lease: Lease;
   /** Aborts when the work must stop. */
@@ -37,11 +34,14 @@ export class Term {
     this.#cancellation.abort(reason);
   }
 
-  /** Runs the work, and logs its failure. Throws only an `OtherClusterError` that has cancelled it. */
-  async run<T>(work: Work<T>): Promise<TermEnd<T>> {
+  /**
+   * Runs the work, and logs its failure. Throws only an `OtherClusterError` that has cancelled it.
+   * Unless the term `watches` its own lease, the caller passes it the lease's changes.
+   */
+  async run<T>(work: Work<T>, { watches }: { watches: boolean }): Promise<TermEnd<T>> {
     const { signal } = this.#cancellation;
     if (signal.aborted) return { outcome: "cancelled" };
-    void this.#watch(this.keeper.scope.signal);
+    if (watches) void this.#watch(this.keeper.scope.signal);
     try {
       const result = await enclose(this.keeper, work, this.lease);
       if (!this.#wasCancelled()) return { outcome: "returned", result };
@@ -75,42 +75,33 @@ export class Term {
     return isError(error) && (error.name === "AbortError" || reasons.includes(error));
   }
 
-  /**
-   * Reports a revoke before the next extend does, and cancels the work if every endpoint belongs to
-   * another cluster. Any other failure here only delays the notice.
-   */
+  /** Acts on a state of the lease, if that shows a revoke or the end of this grant. */
+  noteState({ held, last_end }: LeaseState): void {
+    const { token } = this.lease;
+    if (held?.token === token && held.ending !== undefined) this.#onRevoke(held.ending);
+    if (last_end?.token === token) this.#onEnd(last_end);
+  }
+
+  /** The same for an event. */
+  noteEvent(event: LeaseEvent): void {
+    const { token } = this.lease;
+    if ("ending" in event && event.ending.token === token) this.#onRevoke(event.ending.reason);
+    if ("ended" in event && event.ended.token === token) this.#onEnd(event.ended);
+  }
+
+  /** Also cancels the work if every endpoint belongs to another cluster. */
   async #watch(signal: AbortSignal): Promise<void> {
     const { session } = this.keeper.claimant;
-    const { name, token } = this.lease;
-    for (
-      let pause = BACKOFF_MIN;
-      !signal.aborted;
-      pause = Math.min(2 * pause, CAMPAIGN_PAUSE_MAX)
-    ) {
-      try {
-        const {
-          held,
-          last_end,
-          revision: after,
-        } = await session.get(name, signal, { isWaiting: true });
-        if (held?.token === token && held.ending !== undefined) this.#onRevoke(held.ending);
-        if (last_end?.token === token) this.#onEnd(last_end);
-        const since = now();
-        try {
-          for await (const event of watch(session, { name, after, signal }, { isPassive: true })) {
-            if ("ending" in event && event.ending.token === token)
-              this.#onRevoke(event.ending.reason);
-            if ("ended" in event && event.ended.token === token) this.#onEnd(event.ended);
-          }
-        } finally {
-          if (now() - since > pause) pause = BACKOFF_MIN; // A proxy may close every idle stream.
-        }
-      } catch (error) {
-        if (error instanceof OtherClusterError) return this.cancel(error);
-        if (hasCode(refusalOf(error), "forbidden")) return;
-      }
-      await sleepUntil(now() + pause, signal);
-    }
+    const { name } = this.lease;
+    const read = async (): Promise<bigint> => {
+      const state = await session.get(name, signal, { isWaiting: true });
+      this.noteState(state);
+      return state.revision;
+    };
+    const error = await keepWatching(session, { name, signal }, read, (event) =>
+      this.noteEvent(event),
+    );
+    if (error) this.cancel(error);
   }
 
   #onRevoke(reason: string): void {
@@ -123,4 +114,12 @@ export class Term {
   #onEnd(end: Schemas["End"]): void {
     this.keeper.notify({ code: "lost", end, message: end.reason || "the grant has ended" });
   }
+}
+
+/** Gives a grant up after its work. Never rejects. */
+export async function endTerm(keeper: Keeper, handover?: Handover): Promise<void> {
+  const { session } = keeper.claimant;
+  // The release continues in the background if it fails, or cannot reach its cluster.
+  const release = keeper.giveUp(handover).catch(() => {});
+  if (!session.cluster.otherCluster()) await session.shutdownBudget.spend(release);
 }

@@ -10,13 +10,14 @@ import { lock } from "../leases/lock.js";
 import type { Session } from "../leases/session.js";
 import type { Schemas } from "../messages.js";
 import { now } from "../runtime/clock.js";
+import { failureReason } from "../runtime/failure.js";
 import { Scope } from "../runtime/scope.js";
 import { messageOf, withContext } from "../runtime/thrown.js";
 import { warn } from "../runtime/warnings.js";
 import { type Terms, canWait } from "../settings/arguments.js";
 import { type JobEnd, execute, jobSignal } from "./execution.js";
 import { checkCooldownLimit } from "./preconditions.js";
-import { cancellationReason, failureReason } from "./reason.js";
+import { cancellationReason } from "./reason.js";
 import { type Subject, report } from "./report.js";
 
 /** A checked occurrence. */

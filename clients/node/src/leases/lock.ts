@@ -13,7 +13,9 @@ export async function lock(session: Session, name: string, terms: Terms): Promis
   if (terms.timeoutMs !== 0 && !terms.independent) rejectNested(session, name, terms.slots);
   return withClaimant(session, [name], terms, async (claimant, signal) => {
     const keeper = new Keeper(claimant, await claimant.win(name, signal));
-    if (terms.slots) void session.track(checkPoolSize(session, name, terms.slots));
+    // A worker of `shards` learns of another size from its polls.
+    if (terms.slots && !terms.standby)
+      void session.track(checkPoolSize(session, name, terms.slots));
     return keeper;
   });
 }

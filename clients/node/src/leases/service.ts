@@ -1,4 +1,4 @@
-// What `lead` and `schedule` share: both run for a service's whole life.
+// What `lead`, `shards` and `schedule` share: they run for a service's whole life.
 
 import { hasCode, isTransient } from "../connections/problems.js";
 import { RefusedError } from "../errors.js";

@@ -183,6 +183,19 @@ export const FIRE_TIMEOUT_DEFAULT = 30_000;
 /** The pause between two requests of `fire`. */
 export const FIRE_POLL = 50;
 
+// Limits of `shards`; see docs/internals/writing-a-client.md.
+/** A worker keeps an acquire open for each slot that it lacks, within these limits. */
+export const SHARD_WAITERS_MIN = 2;
+export const SHARD_WAITERS_MAX = 32;
+/** The time from a poll to the next after a grant. */
+export const SHARD_POLL_MIN = 100;
+/** The same after an error. A member that asks for a longer time is busy. */
+export const SHARD_POLL = 1_000;
+/** The default pause before a work starts again. */
+export const SHARD_RESTART_DEFAULT = 5_000;
+/** A work that has run for this long no longer counts as failing. */
+export const SHARD_RECOVERY = 300_000;
+
 /** Shortens `ms` by the largest allowed drift between two clocks. */
 export function discountDrift(ms: number): number {
   return Math.floor((ms * 990) / 1010);

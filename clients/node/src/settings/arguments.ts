@@ -14,7 +14,7 @@ export interface Terms extends LockOptions, JobOptions {
   maxTimeMs?: number;
   finishWithinMs?: number;
   restartAfterMs?: number;
-  /** The call is a campaign. */
+  /** The call is a campaign, or `shards`. */
   standby?: boolean;
   /** The caller holds another lease while it waits, so this call goes before those that begin. */
   isUnderway?: boolean;
