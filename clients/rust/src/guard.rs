@@ -68,24 +68,37 @@ impl Session {
     /// session queue for a lease like separate processes. A task that already holds the lease waits
     /// for itself.
     pub async fn hold_queued(&self, acquire: Acquire) -> Result<Guard, Error> {
-        self.queue_for(acquire, None).await
+        self.queue_for(acquire, None, None).await
     }
 
     /// Like [`Session::hold_queued`], for a standby. The dashboard does not show its wait as contention.
     pub async fn hold_as_standby(&self, acquire: Acquire) -> Result<Guard, Error> {
+        self.stand_by(acquire, None).await
+    }
+
+    /// With `slots`, waits for a slot of the pool `acquire.name`.
+    pub(crate) async fn stand_by(&self, acquire: Acquire, slots: Option<u32>) -> Result<Guard, Error> {
         let version = || self.shared.mailbox.cluster_version.load(std::sync::atomic::Ordering::Relaxed);
         if version() == 0 {
             let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
             self.reply(CallMode::Waiting, Call::Hello(hello), self.wait_deadline(acquire.timeout)).await?;
         }
         let is_known = version() >= wire::SCHEDULES_CLUSTER_VERSION;
-        self.queue_for(acquire, is_known.then_some(true)).await
+        self.queue_for(acquire, is_known.then_some(true), slots).await
     }
 
-    async fn queue_for(&self, acquire: Acquire, standby: Option<bool>) -> Result<Guard, Error> {
+    async fn queue_for(
+        &self,
+        acquire: Acquire,
+        standby: Option<bool>,
+        slots: Option<u32>,
+    ) -> Result<Guard, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        let request =
-            Request::Call(Call::Acquire(wire::Acquire { standby, ..acquire.into_call(self.is_direct) }));
+        let request = Request::Call(Call::Acquire(wire::Acquire {
+            standby,
+            slots,
+            ..acquire.into_call(self.is_direct)
+        }));
         let response = self.ask_as(CallMode::OwnInstance, request, within).await?;
         Ok(self.guard(self.grant_in(response, None)?))
     }

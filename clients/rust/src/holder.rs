@@ -4,6 +4,7 @@ use api::calls::{Call, Reply};
 use api::wire;
 
 use crate::mailbox::CallMode;
+use crate::retry::Retry;
 use crate::session::unexpected;
 use crate::{Error, Session, environment};
 
@@ -41,6 +42,23 @@ impl Session {
     /// within the session's deadline.
     pub async fn credential_holder(&self) -> Result<Option<String>, Error> {
         self.read_credential_holder(CallMode::Immediate).await
+    }
+
+    /// The name of one worker of shards. Calls with the same name would count as one worker, but
+    /// some credentials allow no other. Waits through any outage.
+    pub(crate) async fn worker_holder(&self, given: Option<&str>) -> Result<String, Error> {
+        let mut retry = Retry::default();
+        let is_fixed = loop {
+            match self.read_credential_holder(CallMode::Waiting).await {
+                Ok(required) => break required.is_some(),
+                Err(error) => retry.pause(error).await?,
+            }
+        };
+        let holder = match given {
+            Some(holder) => holder.to_owned(),
+            None => self.default_holder().await?,
+        };
+        Ok(if is_fixed { holder } else { format!("{holder}:{:06x}", rand::random::<u32>() >> 8) })
     }
 
     async fn read_credential_holder(&self, mode: CallMode) -> Result<Option<String>, Error> {

@@ -68,6 +68,7 @@
 //! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
 //! | [`Guard`] | a lease that is extended automatically, and released on drop |
 //! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life |
+//! | [`Shards`], [`Shard`] | shards that spread evenly over the workers; see [`Session::shards`] |
 //! | [`Grant`] | a lease that the program extends and releases itself |
 //! | [`LeaseSet`], [`Guards`] | several leases that are held together; see [`Session::hold_all`] |
 //! | [`Schedule`], [`ScheduledRun`] | a scheduled job; see [`Session::schedule`] |
@@ -159,6 +160,7 @@ mod transport;
 mod validity;
 mod warning;
 mod watcher;
+mod work_failure;
 
 /// Compiles the examples in the user guide.
 #[cfg(doctest)]
@@ -177,7 +179,7 @@ pub use api::wire::{
 };
 pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};
-pub use election::{Election, Health, Leader, Observer, Term};
+pub use election::{Election, Health, Leader, Observer, Shard, Shards, Term};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
 pub use environment::EnvError;
 pub use error::*;

@@ -8,6 +8,7 @@ mod load;
 mod occurrences;
 mod protocol;
 mod schedules;
+mod shards;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -117,6 +118,7 @@ impl Driver {
             }
             "cycles" | "schedules" => self.fan_out(request).await,
             "schedule" => self.schedule(request).await,
+            "shards" => self.shards(request).await,
             "finish" => Ok(self.finish(request)),
             "lead" => self.lead(request).await,
             "occurrence" => self.occurrence(request).await,

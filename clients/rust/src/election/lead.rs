@@ -18,7 +18,7 @@ use crate::Error;
 use crate::warning::warn;
 
 /// A work that fails at once must not flood the cluster.
-const RESTART_PAUSE_MIN: Duration = Duration::from_millis(250);
+pub(super) const RESTART_PAUSE_MIN: Duration = Duration::from_millis(250);
 
 impl Election {
     /// Campaigns, and runs `work` in each term, until `shutdown` resolves or the session is closed.
@@ -149,9 +149,7 @@ impl Election {
         if !term.is_held() || matches!(end, TermEnd::OtherCluster(_)) {
             return term.give_up();
         }
-        // A later response would be useless, because the grant then expires anyway.
-        let session = self.session.with_deadline(self.session.deadline.min(term.remaining()));
-        if let Err(error) = session.release(term.grant()).await {
+        if let Err(error) = term.session_until_expiry().release(term.grant()).await {
             tracing::warn!(%error, name = self.name, "the release at the end of a term failed");
         }
     }

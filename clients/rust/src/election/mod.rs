@@ -7,11 +7,13 @@
 //! | `lead` | campaigning and working for a service's whole life |
 //! | `observer` | following the leader |
 //! | `revocation` | a leader's watch of its own lease |
+//! | `shards` | a term for each slot of a pool that the workers share |
 
 mod candidate;
 mod lead;
 mod observer;
 mod revocation;
+mod shards;
 mod term;
 
 use std::convert::Infallible;
@@ -23,6 +25,7 @@ use api::wire::{Code, Problem};
 pub use candidate::Health;
 use candidate::{Activity, Candidate};
 pub use observer::{Leader, Observer};
+pub use shards::{Shard, Shards};
 pub use term::Term;
 
 use crate::retry::Retry;
@@ -200,7 +203,7 @@ impl Election {
         loop {
             let held = tokio::select! {
                 held = self.hold() => held,
-                never = self.warn_of_outages() => match never {},
+                never = self.warn_of_outages("the election") => match never {},
             };
             match held {
                 Ok(mut guard) => {
@@ -221,11 +224,11 @@ impl Election {
     }
 
     /// Otherwise a wrong endpoint or CA would look like a long queue.
-    async fn warn_of_outages(&self) -> Infallible {
+    async fn warn_of_outages(&self, subject: &str) -> Infallible {
         loop {
             tokio::time::sleep(OUTAGE_CHECK_INTERVAL).await;
             if let Err(Error::Unavailable(cause)) = self.session.clone().connected().await {
-                warn(&format!("the election {:?} waits for the cluster: {cause}", self.name));
+                warn(&format!("{subject} {:?} waits for the cluster: {cause}", self.name));
                 tokio::time::sleep(OUTAGE_WARNING_INTERVAL).await;
             }
         }

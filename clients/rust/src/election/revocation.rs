@@ -30,13 +30,18 @@ async fn follow(session: &Session, grant: &Grant) -> Result<(), Error> {
     }
     let mut watcher = session.watch_lease(grant.namespace(), grant.name(), lease.revision).await?;
     while let Some(event) = watcher.next().await {
-        match event?.what {
-            What::Ending(ending) if ending.token == token => record_revoke(grant, ending.reason),
-            What::Ended(end) if end.token == token => record_end(grant, Some(end)),
-            _ => {}
-        }
+        record(grant, event?.what);
     }
     Ok(())
+}
+
+/// Records an event if it is a revoke or the end of `grant`.
+pub(super) fn record(grant: &Grant, what: What) {
+    match what {
+        What::Ending(ending) if ending.token == grant.token() => record_revoke(grant, ending.reason),
+        What::Ended(end) if end.token == grant.token() => record_end(grant, Some(end)),
+        _ => {}
+    }
 }
 
 fn record_revoke(grant: &Grant, reason: String) {

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use tokio_util::sync::CancellationToken;
 
 use crate::stop_margin::StopMargin;
-use crate::{Guard, Instant};
+use crate::{Guard, Instant, Session};
 
 /// One period of leadership. It dereferences to the lease's [`Guard`], and clones share it.
 #[derive(Clone, Debug)]
@@ -32,8 +32,8 @@ impl Term {
     }
 
     /// Resolves when the leader's work must end: the lease is lost or revoked, the
-    /// [stop margin](crate::Election::stop_margin) is reached, the candidate has resigned, or the
-    /// program shuts down. The future is cancel safe and does not borrow the term.
+    /// [stop margin](crate::Election::stop_margin) is reached, the candidate has resigned, the shard
+    /// moves, or the program shuts down. The future is cancel safe and does not borrow the term.
     pub fn cancelled(&self) -> impl Future<Output = ()> + Send + use<> {
         let (cancellation, ending) = (self.0.cancellation.clone(), self.until_ending());
         let margin = self.0.margin.reached(self.grant().clone());
@@ -60,6 +60,12 @@ impl Term {
 
     pub(super) fn cancel(&self) {
         self.0.cancellation.cancel();
+    }
+
+    /// The session for the term's last call. A later response would be useless, because the grant
+    /// then expires anyway.
+    pub(super) fn session_until_expiry(&self) -> Session {
+        self.session.with_deadline(self.session.deadline.min(self.remaining()))
     }
 
     /// When the lease was lost. If the cluster reported the loss, this is the time of the first call.

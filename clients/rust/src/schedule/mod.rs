@@ -10,7 +10,6 @@
     reason = "the wall clock chooses an occurrence; no deadline depends on it"
 )]
 
-mod failure;
 mod plan;
 
 use std::fmt::Display;
@@ -21,13 +20,13 @@ use api::calls::GetPlan;
 use api::wire::{Code, GetSchedule, Occurrence, Problem};
 use tokio_util::sync::CancellationToken;
 
-use self::failure::WorkFailure;
 use self::plan::in_turn;
 use crate::clock::{millis, wall_ms};
 use crate::job::cancellation::Cause;
 use crate::retry::Retry;
 use crate::stop_margin::StopMargin;
 use crate::warning::warn;
+use crate::work_failure::WorkFailure;
 use crate::{Acquire, Error, Job, JobEnd, Namespace, Once, OnceOptions, Session};
 
 /// A job with a schedule, from [`Session::schedule`].

@@ -1,4 +1,4 @@
-//! Describes the error or the panic of scheduled work.
+//! Describes the error or the panic of the work of a schedule or a shard.
 
 use std::any::type_name;
 use std::fmt::Display;
@@ -9,15 +9,15 @@ use futures_util::FutureExt as _;
 /// How much of a message a report can have.
 const MESSAGE_BYTES_MAX: usize = 200;
 
-pub(super) struct WorkFailure {
+pub(crate) struct WorkFailure {
     /// The error's type, or `panic`.
-    kind: &'static str,
-    pub(super) message: String,
+    pub(crate) kind: &'static str,
+    pub(crate) message: String,
 }
 
 impl WorkFailure {
     /// Runs the work. Its panic would otherwise end the scheduler's task, which few programs watch.
-    pub(super) async fn catch<E: Display, F>(work: impl FnOnce() -> F) -> Result<(), WorkFailure>
+    pub(crate) async fn catch<E: Display, F>(work: impl FnOnce() -> F) -> Result<(), WorkFailure>
     where
         F: Future<Output = Result<(), E>>,
     {
@@ -32,7 +32,7 @@ impl WorkFailure {
     }
 
     /// The reason in a report.
-    pub(super) fn reason(&self, with_message: bool) -> String {
+    pub(crate) fn reason(&self, with_message: bool) -> String {
         if !with_message {
             return self.kind.to_owned();
         }
