@@ -713,3 +713,29 @@ tests:
             exp_annotations:
               summary: Application revoked in namespace prod of cluster tenure was refused, and has had no accepted call for 20 minutes.
               runbook_url: docs/reference/monitoring.md#refused-application
+
+  - name: shards have no worker, or keep failing
+    interval: 1m
+    input_series:
+      - series: tenure_shards_unowned{job="tenure",instance="a",lease_namespace="prod",lease_name="outbox"}
+        values: 256x10
+      - series: tenure_shards_failing{job="tenure",instance="a",lease_namespace="prod",lease_name="views"}
+        values: 1x10
+      - series: tenure_shards_failing{job="tenure",instance="a",lease_namespace="prod",lease_name="recovered"}
+        values: 1x5 stale
+    alert_rule_test:
+      - { alertname: TenureShardsUnowned, eval_time: 4m, exp_alerts: [] }
+      - alertname: TenureShardsUnowned
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, lease_namespace: prod, lease_name: outbox }
+            exp_annotations:
+              summary: Shards of outbox in namespace prod of cluster tenure have no worker.
+              runbook_url: docs/reference/monitoring.md#shards
+      - alertname: TenureShardsFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, lease_namespace: prod, lease_name: views }
+            exp_annotations:
+              summary: The work on shards of views in namespace prod of cluster tenure keeps failing.
+              runbook_url: docs/reference/monitoring.md#shards

@@ -1,4 +1,4 @@
-"""A replica of a FastAPI service with a leader, a lock in a request, and a scheduled job.
+"""A replica of a FastAPI service with a leader, shards, a lock in a request, and a scheduled job.
 
 DATABASE_URL names a database with the schema of ../web.sql.
 
@@ -34,6 +34,11 @@ async def execute(statement: str, *values: object) -> None:
 @service.leader("leader", every=1)
 async def sweep(guard: tenure.sync.Guard) -> None:
     await execute("INSERT INTO sweeps VALUES (%s)", guard.token)
+
+
+@service.shards("outbox", count=4, every=2)
+async def relay(shard: tenure.sync.Guard) -> None:
+    await execute("INSERT INTO relays VALUES (%s, %s)", shard.slot, shard.token)
 
 
 @service.job("report", cron="* * * * *", zone="UTC", retry_after=5)

@@ -56,7 +56,12 @@ describe("deploy", () => {
     await members[0].createToken("temporary", "reader", "--expires", "720h");
     await members[0].exercise("lease");
     await stageIncidents(members[0]);
-    for (const name of ["TenureElectionUnstable", "TenureApplicationRefused"])
+    for (const name of [
+      "TenureElectionUnstable",
+      "TenureApplicationRefused",
+      "TenureShardsUnowned",
+      "TenureShardsFailing",
+    ])
       await eventually(async () => assert.ok((await prometheus.alerts()).includes(name), name));
     for (const { title, queries } of Object.values(ROWS).flat()) {
       for (const query of Object.entries(queries)) {

@@ -26,6 +26,16 @@ describe("after an incident, the dashboard shows", () => {
     await shows(column(card(page, "History"), "Held"), /^(\d.* m?s\n?){4}$/);
   });
 
+  it("shards that fail or lack a worker, and each worker's share", async () => {
+    const page = await open(member, "");
+    const attention = card(page, "Needs attention");
+    await shows(attention, /billing\/outbox in prodshards without a worker1 of 3 have no owner/);
+    await shows(attention, /1 of 3 fail, such as 1 with <u>KeyError: read the log of relay-1/);
+    await follow(attention, "billing/outbox");
+    await shows(column(card(page, "Workers"), "Shards"), ["2"]);
+    await assertAccessible(page);
+  });
+
   it("why a request was slow, and who held its lock", async () => {
     const page = await open(member, "");
     await follow(page, "Applications");

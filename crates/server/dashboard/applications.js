@@ -5,6 +5,7 @@ import { html, render } from "./dom.js";
 import { count, dateAndTime, duration, plural } from "./format.js";
 import { item } from "./items.js";
 import { address } from "./route.js";
+import { troubledItem } from "./shards.js";
 import { table } from "./table.js";
 import { badge, banner, card, heading, loading, note, userText } from "./widgets.js";
 
@@ -76,12 +77,13 @@ function unstableItem({ terms, since_ms, last_term: last }, now) {
 }
 
 /**
- * The items for the unstable elections, and those for the refused applications.
+ * The items for the unstable elections, the troubled shards, and the refused applications.
  * @param {Activity} activity
  */
-export function problemItems({ unstable_elections, applications, now_ms: now }) {
+export function problemItems({ unstable_elections, troubled_shards, applications, now_ms: now }) {
   return [
     unstable_elections.map((election) => unstableItem(election, now)),
+    troubled_shards.map((pool) => troubledItem(pool, now)),
     applications.filter(isDenied).map((application) => deniedItem(application, now)),
   ];
 }

@@ -14,6 +14,7 @@ import { poolSummary, readPool, slotsCard } from "./pool.js";
 import { queueCard } from "./queues.js";
 import { holderLink } from "./route.js";
 import { readJobs } from "./runs.js";
+import { sharesCard } from "./shards.js";
 import { staleWarning, stateBadges, timeLeft } from "./state.js";
 import { table } from "./table.js";
 import { timelineCard } from "./timeline.js";
@@ -84,6 +85,7 @@ function poolCards(lease, pool, showHolder) {
       "Pool",
       definitions("facts", { Slots: poolSummary(pool), Namespace: userText(lease.namespace) }),
     ),
+    sharesCard(pool, showHolder),
     html("div", { class: "columns", "data-key": "pool" }, ...cards),
   ];
 }

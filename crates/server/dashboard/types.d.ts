@@ -305,10 +305,20 @@ export interface UnstableElection {
   last_term: Episode;
 }
 
+export interface TroubledShards extends LeaseKey {
+  slots: number;
+  unowned: number;
+  failing: number;
+  first_failing?: { slot: number; holder: string; error: string };
+  stuck_holder?: string;
+  last_poll_ms: number;
+}
+
 export interface Activity {
   now_ms: number;
   bounds_ms: number[];
   applications: Application[];
   unstable_elections: UnstableElection[];
+  troubled_shards: TroubledShards[];
   silent_members: string[];
 }

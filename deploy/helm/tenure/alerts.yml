@@ -99,6 +99,29 @@ groups:
             {{ $labels.job }} keep stopping.
           runbook_url: docs/reference/monitoring.md#unstable-election
 
+      - alert: TenureShardsUnowned
+        expr: max by (job, lease_namespace, lease_name) (tenure_shards_unowned)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Shards of {{ $labels.lease_name }} in namespace {{ $labels.lease_namespace }} of cluster
+            {{ $labels.job }} have no worker.
+          runbook_url: docs/reference/monitoring.md#shards
+
+      # A shard counts for five minutes after its last failure, so one failure does not alert.
+      - alert: TenureShardsFailing
+        expr: max by (job, lease_namespace, lease_name) (tenure_shards_failing)
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The work on shards of {{ $labels.lease_name }} in namespace {{ $labels.lease_namespace }} of
+            cluster {{ $labels.job }} keeps failing.
+          runbook_url: docs/reference/monitoring.md#shards
+
       # The last condition spares an application that worked on for long after the denial, and is now idle.
       - alert: TenureApplicationRefused
         expr: |

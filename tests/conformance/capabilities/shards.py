@@ -1,5 +1,7 @@
 """Balanced shards. Both workers run in one driver, whose output has the order of their events."""
 
+import math
+
 from rig import eventually
 
 from ..client import Request, success
@@ -65,6 +67,15 @@ async def revoked_shard_stops_and_no_other(trial: Trial) -> None:
     await trial.home.ask("revoke", name=f"{trial.name}/2", token=tokens[2])
     await until(lambda: running(worker).get(2, tokens[2]) != tokens[2], worker)
     assert times(worker, "cancelled").keys() == {2}
+
+
+@row("shards")
+async def regained_shard_waits_for_the_work_of_its_lost_grant(trial: Trial) -> None:
+    worker = await sole_worker(trial, ttl_ms=60_000, linger_ms=LINGER_MS)
+    lost = running(worker)[2]
+    await trial.home.ask("revoke", name=f"{trial.name}/2", token=lost, now=True)
+    await until(lambda: running(worker).get(2, lost) != lost, worker)
+    assert times(worker, "started")[2] >= times(worker, "stopped").get(2, math.inf)
 
 
 @row("shards")

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, newFolder } from "./system.js";
+import { eventually, newFolder, stop } from "./system.js";
 
 /**
  * Creates an application's token, and returns a function that runs a command with it.
@@ -20,8 +20,47 @@ export async function application(member, name) {
     member.cli("--token-file", file, "--namespace", "prod", ...args);
 }
 
+/**
+ * Of three shards, one fails, and one has no owner.
+ * @param {Member} member
+ */
+async function stageShards(member) {
+  const owner = { namespace: "prod", holder: "relay-1", ttl_ms: 600_000 };
+  await member.call("/v1/claim", { ...owner, name: "billing/outbox/0" });
+  await member.call("/v1/claim", {
+    ...owner,
+    name: "billing/outbox/1",
+    value: "failing: <u>KeyError",
+  });
+  const last = { namespace: "prod", name: "billing/outbox/2" };
+  /** @type {{token: string}} */
+  const { token } = await member.call("/v1/claim", { ...owner, ...last });
+  const acquire = [
+    "acquire",
+    "--namespace=prod",
+    "--slots=3",
+    "--holder=relay-1",
+    "billing/outbox",
+  ];
+  const waiter = member.startCli(...acquire);
+  const pool = "namespace=prod&name=billing/outbox";
+  /** @param {number} expected */
+  const awaitWaiters = (expected) =>
+    eventually(async () => {
+      /** @type {{pool: {waiters: {connected: boolean}[]}}} */
+      const queue = await member.call(`/v1/queue?${pool}`);
+      assert.equal(queue.pool.waiters.filter(({ connected }) => connected).length, expected);
+    });
+  await awaitWaiters(1);
+  await member.call(`/v1/shards?${pool}&holder=relay-1&slots=3`);
+  await stop(waiter);
+  await awaitWaiters(0);
+  await member.call("/v1/release", { ...last, token });
+}
+
 /** @param {Member} member */
 export async function stageIncidents(member) {
+  await stageShards(member);
   const shop = await application(member, "shop");
   await shop("claim", "shop/cart/7", "--holder", "<b>web-1", "--ttl", "3s");
   await shop("run", "shop/cart/7", "--holder", "web-2", "--", "true");

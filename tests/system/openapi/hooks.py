@@ -97,6 +97,8 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             return "revision" in error
         case "/v1/acquire", "bad_name", "name" if body.get("slots"):
             return exceeds_bytes("name", f"{value}/{body['slots'] - 1}")
+        case "/v1/shards", "bad_name", "name":
+            return exceeds_bytes("name", f"{value}/{int(fields['slots']) - 1}")
         case "/v1/schedule" | "/v1/jobs/plan" | "/v1/jobs/may-start", "bad_name", "name":
             return exceeds_bytes("name", f"{value}/for/2000-01-01T00:00_2")
         case "/v1/jobs/run", "bad_name", "name":

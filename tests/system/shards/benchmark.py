@@ -6,20 +6,20 @@ It prints the medians of three runs, or of SHARDS_RUNS. Set TENURE_BIN to an opt
 """
 
 import contextlib
+import os
 import time
 from collections import defaultdict
 from statistics import median
 
 import pytest
 from rig import Tenure
-from rig.environment import SHELL
 
 from ..locks.rounds import cpu_of
 from . import events
-from .fleet import DRIVER, LANGUAGES, POOL, Fleet, Options
+from .fleet import LANGUAGES, POOL, Fleet, Options, prerequisites
 from .judge import Figures
 
-RUNS = int(SHELL.get("SHARDS_RUNS", "3"))
+RUNS = int(os.environ.get("SHARDS_RUNS", "3"))
 REST_SECONDS = 15
 
 STORES = pytest.mark.parametrize("store", ["raft", "postgres"])
@@ -29,7 +29,7 @@ FLEETS = pytest.mark.parametrize(
         pytest.param(
             chosen,
             id=chosen[0] if len(chosen) == 1 else "mixed",
-            marks=[mark for it in chosen if it in DRIVER for mark in DRIVER[it].prerequisites],
+            marks=prerequisites(chosen),
         )
         for chosen in (*((language,) for language in LANGUAGES), LANGUAGES)
     ],

@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import pytest
 from conformance.drivers import DRIVERS
 from rig import TENURE_BIN, Tenure, new_folder, until
 from rig.worker import Worker
@@ -25,6 +26,10 @@ POOL = "billing/outbox"
 LANGUAGES = ("python", "go", "node", "rust", "command")
 DRIVER = {driver.name: driver for driver in DRIVERS}
 WORK = Path(__file__).with_name("work.sh")
+
+
+def prerequisites(languages: Sequence[str]) -> list[pytest.MarkDecorator]:
+    return [mark for it in languages if it in DRIVER for mark in DRIVER[it].prerequisites]
 
 
 @dataclass(frozen=True)

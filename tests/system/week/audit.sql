@@ -9,7 +9,7 @@ DECLARE
   replica text := current_setting('application_name');
 BEGIN
   RAISE LOG 'begins %', json_build_object(
-    'lease', concat(TG_ARGV[0], to_json(NEW) ->> 'account'),
+    'lease', concat(TG_ARGV[0], to_json(NEW) ->> 'account', to_json(NEW) ->> 'shard'),
     'replica', replica,
     'token', NEW.token,
     'occurrence', concat(to_json(NEW) ->> 'occurrence'));
@@ -24,5 +24,6 @@ BEGIN
 END $$;
 
 CREATE TRIGGER audit BEFORE INSERT ON sweeps FOR EACH ROW EXECUTE FUNCTION audit('billing/leader', 1);
+CREATE TRIGGER audit BEFORE INSERT ON relays FOR EACH ROW EXECUTE FUNCTION audit('billing/outbox/', 0.5);
 CREATE TRIGGER audit BEFORE INSERT ON reports FOR EACH ROW EXECUTE FUNCTION audit('billing/report', 2);
 CREATE TRIGGER audit BEFORE INSERT ON charges FOR EACH ROW EXECUTE FUNCTION audit('billing/account/', 0.1);

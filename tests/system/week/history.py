@@ -11,6 +11,8 @@ LEADER = "billing/leader"
 JOB = "billing/report"
 #: The lock of a request has this prefix.
 ACCOUNT = "billing/account/"
+#: The leases of the shards, in the services that have them.
+SHARDS = [f"billing/outbox/{slot}" for slot in range(4)]
 REPLICAS = 3
 #: The examples use the default.
 TTL_SECONDS = 15
@@ -88,6 +90,7 @@ class History(Span):
     exits: dict[str, int] = field(default_factory=dict)
     #: The text of each occurrence's archive. Only the shell's job writes them.
     archives: dict[str, str] | None = None
+    has_shards: bool = False
 
     def under(self, lease: str) -> list[Section]:
         return [section for section in self.sections if section.lease == lease]

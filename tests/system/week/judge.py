@@ -7,7 +7,7 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 
-from .history import ACCOUNT, JOB, LEADER, TTL_SECONDS, History, Kind, Section
+from .history import ACCOUNT, JOB, LEADER, REPLICAS, SHARDS, TTL_SECONDS, History, Kind, Section
 
 Rule = Callable[[History], Iterator[str]]
 
@@ -37,7 +37,7 @@ def sections_do_not_overlap(history: History) -> Iterator[str]:
 
 def tokens_rise(history: History) -> Iterator[str]:
     for earlier, later in _successions(history.sections):
-        may_be_one_term = later.lease == LEADER and later.replica == earlier.replica
+        may_be_one_term = later.lease in (LEADER, *SHARDS) and later.replica == earlier.replica
         if later.token < earlier.token or (later.token == earlier.token and not may_be_one_term):
             yield f"{later} follows {earlier}"
 
@@ -72,6 +72,21 @@ def standby_takes_over_in_time(history: History) -> Iterator[str]:
 def leader_returns(history: History) -> Iterator[str]:
     if not any(it.has_succeeded and it.start > history.end for it in history.under(LEADER)):
         yield "no leader has worked since the event"
+
+
+def shards_spread_again(history: History) -> Iterator[str]:
+    """Four shards on three replicas leave none of them idle."""
+    if not history.has_shards:
+        return
+    owners = {
+        it.lease: it.replica
+        for it in history.sections
+        if it.has_succeeded and it.start > history.end
+    }
+    if missing := set(SHARDS) - owners.keys():
+        yield f"{sorted(missing)} have not worked since the event"
+    elif len(workers := {owners[shard] for shard in SHARDS}) != REPLICAS:
+        yield f"the shards are at {sorted(workers)}"
 
 
 def each_occurrence_succeeds(history: History) -> Iterator[str]:
@@ -153,6 +168,7 @@ SAFETY: list[Rule] = [
 #: After an event, a service gets time to satisfy these.
 LIVENESS: list[Rule] = [
     leader_returns,
+    shards_spread_again,
     each_occurrence_succeeds,
     reports_are_archived,
     failures_are_logged,

@@ -215,6 +215,7 @@ class Service:
             sections=self.database.sections(),
             logs=self.logs(),
             archives=self.archives() if self.language == "shell" else None,
+            has_shards=self.language in ("python", "flask"),
             disruptions=self._disruptions,
             exits={it.name: it.exit_code for it in self._replicas if it.exit_code is not None},
         )

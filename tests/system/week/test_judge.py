@@ -12,7 +12,7 @@ from rig import Postgres, until
 
 from . import evidence, judge
 from .database import FLAGS, AuditedDatabase
-from .history import ACCOUNT, JOB, LEADER, Disruption, History, Kind, Request, Section
+from .history import ACCOUNT, JOB, LEADER, SHARDS, Disruption, History, Kind, Request, Section
 
 RULES = judge.SAFETY + judge.LIVENESS
 Change = Callable[[History], object]
@@ -36,6 +36,10 @@ def good() -> History:
             Section(LEADER, "c", 8, start=160, end=161),
             Section(LEADER, "d", 10, start=176, end=177),
             Section(JOB, "d", 9, "1970-01-01T00:02", start=135, end=137),
+            *(
+                Section(it, owner, 11, start=176, end=177)
+                for it, owner in zip(SHARDS, "bcdd", strict=True)
+            ),
         ],
         requests=[
             Request("a", "x", 200, start=10, end=11),
@@ -53,6 +57,7 @@ def good() -> History:
             "d": "",
         },
         exits={"a": 0},
+        has_shards=True,
         archives={key: f"{key} | 5" for key in ("1970-01-01T00:01", "1970-01-01T00:02")},
     )
 
@@ -76,6 +81,7 @@ CHANGES: dict[judge.Rule, list[Change]] = {
     judge.leader_stops_without_the_cluster: [section(9, start=169, end=170), section(9, token=9)],
     judge.standby_takes_over_in_time: [section(7, start=86, end=87)],
     judge.leader_returns: [section(10, start=174), section(10, error="aborted")],
+    judge.shards_spread_again: [section(15, start=174), section(12, replica="c")],
     judge.each_occurrence_succeeds: [
         lambda history: setattr(history, "start", 0),
         lambda history: [section(index, error="shutting down")(history) for index in (6, 11)],

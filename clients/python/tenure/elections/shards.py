@@ -207,10 +207,15 @@ class Worker:
 
     async def _serve_term(self, waiter: Leadership, term: Term, cancelled: asyncio.Event) -> None:
         slowness = asyncio.create_task(_warn_if_slow(term.guard, cancelled))
+        earlier = [one for one in self._terms.values() if one.guard.slot == term.guard.slot]
         try:
             self._terms[term.guard.token] = term
             self._adjust_waiters()
             self._is_poll_due.set()
+            # After a loss, this worker can get the slot again while its old work still runs.
+            for lost in earlier:
+                lost.cancel()
+                await lost.has_ended.wait()
             if not waiter.is_stopped:
                 await run_term(
                     term, cancelled, lambda _: _Shard(term, self._options).run(self._work)

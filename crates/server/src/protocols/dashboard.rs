@@ -34,7 +34,7 @@ const FILES: &[(&str, &str, &str)] = files! {
         "highlights.js", "history.js", "items.js", "job-actions.js", "job.js", "jobs.js",
         "lease.js", "leases.js", "listing.js", "live.js", "login.js", "main.js", "members.js",
         "names.js", "overview.js", "pace.js", "pool.js", "queues.js", "route.js", "rows.js",
-        "runs.js", "samples.js", "state.js", "table.js", "timeline.js", "widgets.js",
+        "runs.js", "samples.js", "shards.js", "state.js", "table.js", "timeline.js", "widgets.js",
     ],
 };
 

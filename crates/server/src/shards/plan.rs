@@ -8,12 +8,21 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A worker without slots gets no moves before it has waited this long, in case it crashes at once.
 const NEWCOMER_MS: u64 = 1_000;
 
+/// A worker has this long to replace the waiters that have just got slots.
+const REPLACE_MS: u64 = 500;
+
 /// The state of one slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Slot {
     Free,
     Cooldown,
-    Held { holder: String, token: u64, value: Option<String> },
+    /// The age is unknown for some grants of older cluster versions.
+    Held {
+        holder: String,
+        token: u64,
+        value: Option<String>,
+        age_ms: Option<u64>,
+    },
 }
 
 /// A connected waiter of the pool.
@@ -45,7 +54,7 @@ pub(crate) struct Move {
 pub(crate) struct Plan {
     /// The pool's size.
     pub(crate) slots: u32,
-    /// For each holder with a waiter. Their sum is all slots outside a cooldown.
+    /// For each worker. Their sum is all slots outside a cooldown.
     pub(crate) shares: BTreeMap<String, usize>,
     pub(crate) moves: Vec<Move>,
     /// Whether the plan will probably change within a second.
@@ -78,6 +87,12 @@ impl Plan {
             let worker = workers.entry(&waiter.holder).or_default();
             worker.waiters += 1;
             worker.waited_ms = worker.waited_ms.max(waiter.waited_ms);
+        }
+        // In a burst of grants, a worker is often without a waiter. The others must not take its share.
+        for state in &pool.slots {
+            if let Slot::Held { holder, age_ms: Some(..REPLACE_MS), .. } = state {
+                workers.entry(holder).or_default();
+            }
         }
         let mut absent_holder = None;
         for (slot, state) in (0..).zip(&pool.slots) {

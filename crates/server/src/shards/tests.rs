@@ -10,7 +10,7 @@ use super::plan::Move;
 use super::{Plan, Pools, Slot, Snapshot, Waiter};
 
 fn held(holder: &str) -> Slot {
-    Slot::Held { holder: holder.to_owned(), token: 1, value: None }
+    Slot::Held { holder: holder.to_owned(), token: 1, value: None, age_ms: None }
 }
 
 fn waiter(holder: &str, waited_ms: u64, slots: usize) -> Waiter {
@@ -69,6 +69,15 @@ fn survivors_share_the_slots_of_an_absent_holder_in_advance() {
     let plan = Plan::new(&pool);
     assert_eq!([plan.share_of("a"), plan.share_of("b")], [4, 4]);
     assert!(!plan.is_changing, "a dead worker's ttl can be long");
+}
+
+#[test]
+fn worker_that_has_just_used_up_its_waiters_keeps_its_share() {
+    let mut pool = uneven();
+    for (age_ms, share) in [(499, 3), (500, 4)] {
+        pool.slots[0] = Slot::Held { holder: "c".into(), token: 1, value: None, age_ms: Some(age_ms) };
+        assert_eq!(Plan::new(&pool).share_of("b"), share);
+    }
 }
 
 fn count(pool: &Snapshot, holder: &str) -> usize {
@@ -141,7 +150,8 @@ fn pool_without_workers_is_troubled_for_a_day() {
 fn failing_shards_are_counted_by_their_values() {
     let pools = Pools::default();
     pools.remember(&key(), 3, 0);
-    let valued = |value: &str| Slot::Held { holder: "a".into(), token: 1, value: Some(value.into()) };
+    let valued =
+        |value: &str| Slot::Held { holder: "a".into(), token: 1, value: Some(value.into()), age_ms: None };
     pools.run_upkeep(0, |_, _| ["ok", "failing: KeyError", "failing: OSError"].map(valued).into());
     let [found] = &pools.troubled()[..] else { panic!("one pool is troubled") };
     let first = found.first_failing.as_ref().unwrap();

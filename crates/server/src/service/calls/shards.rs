@@ -71,12 +71,13 @@ impl Service {
     /// The first `slots` slots of a pool, in this member's table.
     pub(in crate::service) fn slots_of(&self, pool: &Key, slots: u32) -> Vec<Slot> {
         let keys: Vec<_> = (0..slots).filter_map(|slot| pool.pool_slot(slot)).collect();
-        self.map_in_table(&keys, |table, _, key| {
+        self.map_in_table(&keys, |table, now, key| {
             let Some(lease) = table.get(key) else { return Some(Slot::Free) };
             Some(match lease.grant {
                 Some(grant) => Slot::Held {
                     holder: grant.holder.as_str().to_owned(),
                     token: grant.token.as_u64(),
+                    age_ms: grant.since.map(|since| since.until(now).as_millis()),
                     value: grant.value.map(|value| value.as_str().to_owned()),
                 },
                 None if table.is_free(key) => Slot::Free,

@@ -1,0 +1,140 @@
+"""Workers in all languages share a pool. `benchmark.py` has the figures."""
+
+import contextlib
+import time
+from dataclasses import replace
+
+import pytest
+from rig import Starting, Tenure, until
+
+from . import events
+from .fleet import LANGUAGES, POOL, Fleet, Options, prerequisites
+from .judge import Figures, Term, faults, figures
+
+pytestmark = pytest.mark.workers(4)
+
+SMALL = Options(count=20)
+MIXED = pytest.mark.parametrize(
+    "languages", [pytest.param(LANGUAGES, marks=prerequisites(LANGUAGES), id="mixed")]
+)
+EACH = pytest.mark.parametrize(
+    "language",
+    [
+        pytest.param(
+            it, marks=[*prerequisites([it]), *([] if it == "python" else [pytest.mark.slow])]
+        )
+        for it in LANGUAGES
+    ],
+)
+
+
+def new_fleet(
+    stack: contextlib.ExitStack,
+    languages: tuple[str, ...],
+    options: Options,
+    workers: int,
+    **cluster: bool,
+) -> Fleet:
+    with Starting():
+        fleet = Fleet(stack, Tenure(stack, 3 if cluster else 1, **cluster), languages, options)
+        for _ in range(workers):
+            fleet.await_waiter(fleet.start())
+    return fleet
+
+
+def troubles(fleet: Fleet) -> dict[str, object]:
+    pools = fleet.cluster.follower().ask("/v1/activity")["troubled_shards"]
+    return next((pool for pool in pools if pool["name"] == POOL), {})
+
+
+@MIXED
+@pytest.mark.parametrize("on_postgres", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_shares_stay_even_until_the_last_worker_has_gone(
+    stack: contextlib.ExitStack, languages: tuple[str, ...], on_postgres: bool
+) -> None:
+    fleet = new_fleet(stack, languages, SMALL, len(languages), on_postgres=on_postgres)
+    fleet.settle()
+    events.kill(fleet)
+    events.join(fleet)
+    assert not troubles(fleet)
+    for replica in list(fleet.serving):
+        fleet.stop(replica)
+    assert faults(fleet.terms()) == []
+    assert not [it for it in fleet.cluster.leader().ask("/v1/leases")["leases"] if it.get("held")]
+    until("the report", lambda: troubles(fleet).get("unowned") == SMALL.count, pause_min=1)
+
+
+@MIXED
+@pytest.mark.slow
+@pytest.mark.parametrize("on_postgres", [False, True])
+def test_faults_of_the_cluster_give_no_shard_two_owners(
+    stack: contextlib.ExitStack, languages: tuple[str, ...], on_postgres: bool
+) -> None:
+    fleet = new_fleet(stack, languages, SMALL, len(languages), on_postgres=on_postgres)
+    fleet.settle()
+    assert events.kill_leader(fleet).moves == 0
+    assert events.cut_off(fleet).moves > 0
+
+
+@EACH
+def test_slow_worker_keeps_a_shard_until_its_work_has_ended(
+    stack: contextlib.ExitStack, language: str
+) -> None:
+    fleet = new_fleet(stack, (language,), Options(count=4, linger_ms=25_000), 1)
+    fleet.settle(0)
+    [slow], since = fleet.serving, time.time()
+    found = events.join(fleet)
+    assert found.moves == 2
+    assert min(term.end for term in slow.terms) > since + 25
+    ends = fleet.cluster.leader().ask("/v1/history")["ends"]
+    assert [it["end"]["why"] for it in ends if it["end"]["holder"].startswith(slow.name)] == [
+        "transferred"
+    ] * 2
+    assert f"{POOL}/3" in slow.log.read_text()
+
+
+@EACH
+def test_failing_shard_moves_no_other_and_is_reported(
+    stack: contextlib.ExitStack, language: str
+) -> None:
+    fleet = new_fleet(stack, (language,), replace(SMALL, fail_slot=0), 2)
+
+    def starts_of_slot_0() -> list[Term]:
+        return [term for term in fleet.terms() if term.slot == 0]
+
+    def is_even() -> bool:
+        fleet.terms()
+        return sorted(replica.share() for replica in fleet.serving) == [9, 10]
+
+    until("even shares", is_even)
+    since, count = time.time(), len(starts_of_slot_0())
+    until("two more starts", lambda: len(starts_of_slot_0()) >= count + 2)
+    assert figures(fleet.terms(), since).moves == 0
+    assert len({term.token for term in starts_of_slot_0()[count:]}) == 1
+    until("the report", lambda: troubles(fleet).get("failing") == 1, pause_min=1)
+
+
+@pytest.mark.slow
+def test_worker_that_keeps_crashing_costs_about_one_share(stack: contextlib.ExitStack) -> None:
+    fleet = new_fleet(stack, ("python",), Options(), 4)
+    fleet.settle()
+    healthy, lacking = list(fleet.serving), []
+    for _ in range(12):
+        crashing = fleet.start()
+        fleet.await_waiter(crashing)
+        time.sleep(3)
+        fleet.kill(crashing)
+        fleet.terms()
+        lacking.append(fleet.options.count - sum(replica.share() for replica in healthy))
+    print(f"shards without an owner after each crash: {lacking}")
+    assert 0 < max(lacking) <= 256 // 5 + 8, lacking
+    fleet.settle()
+    assert faults(fleet.terms()) == []
+
+
+def test_judge_finds_two_owners_and_a_falling_token() -> None:
+    first = Term("a", 0, 1, start=0, end=2)
+    good = [first, Term("b", 0, 2, start=3), Term("a", 1, 3, start=0)]
+    assert (faults(good), figures(good, since=1)) == ([], Figures(1, 1, 1, 2))
+    assert faults([first, Term("b", 0, 2, start=1)])
+    assert faults([first, Term("b", 0, 0, start=3)])
