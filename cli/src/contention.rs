@@ -4,7 +4,7 @@
 //! a command: after an error, or after half of `--patience`, the waiters are unknown. They avoid
 //! calls that the server is sure to refuse, because `tenure status` would count those as errors.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::calls::{Call, Reply};
@@ -41,6 +41,14 @@ pub(crate) struct Pool {
     /// `None` if the queue is unknown.
     #[serde(flatten)]
     pub(crate) queue: Option<Waiters>,
+}
+
+impl Pool {
+    /// Whether some holder has several slots, as a worker of shards does.
+    pub(crate) fn has_shares(&self) -> bool {
+        let mut holders = BTreeSet::new();
+        !self.held.iter().all(|held| holders.insert(&held.holder))
+    }
 }
 
 impl From<PoolQueue> for Pool {
@@ -90,7 +98,7 @@ impl Reader<'_> {
 
     /// Reads the queue of a lease, and the pool with its name. A stale read stays at its member.
     pub(crate) async fn contention(&self, lease: &Lease, is_stale: bool) -> LeaseContention {
-        let queue = if is_stale { None } else { self.queue(lease).await };
+        let queue = if is_stale { None } else { self.queue(lease, WAITERS_SHOWN).await };
         let (queue, pool) = match queue {
             Some(LeaseQueue { waiters, total, pool, .. }) => (Some(Waiters { waiters, total }), pool),
             None => (None, None),
@@ -101,6 +109,18 @@ impl Reader<'_> {
             None => None,
         };
         LeaseContention { queue, pool }
+    }
+
+    /// Reads the further waiters of a pool with shares, so that each worker's can be counted.
+    pub(crate) async fn complete_shares(&self, lease: &Lease, pool: &mut Pool) {
+        let is_partial = pool.queue.as_ref().is_some_and(|queue| queue.total > WAITERS_SHOWN);
+        if is_partial
+            && pool.has_shares()
+            && let Some(LeaseQueue { pool: Some(whole), .. }) = self.queue(lease, LIMIT_MAX).await
+            && let Some(whole) = Some(Pool::from(whole)).filter(Pool::has_shares)
+        {
+            *pool = whole;
+        }
     }
 
     /// Counts the waiters of the leases that `list` selects.
@@ -127,9 +147,9 @@ impl Reader<'_> {
         self.welcome().await.is_some_and(|welcome| !reports_pools(&welcome))
     }
 
-    async fn queue(&self, lease: &Lease) -> Option<LeaseQueue> {
+    async fn queue(&self, lease: &Lease, limit: u64) -> Option<LeaseQueue> {
         let (namespace, name) = (lease.namespace.clone(), lease.name.clone());
-        let call = Call::Queue(GetQueue { namespace, name, limit: Some(WAITERS_SHOWN) });
+        let call = Call::Queue(GetQueue { namespace, name, limit: Some(limit) });
         if let Reply::Queue(queue) = self.read(call).await? { Some(queue) } else { None }
     }
 

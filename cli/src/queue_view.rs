@@ -1,10 +1,12 @@
 //! Formats waiters and pools, for `queue` and `get`.
 
+use std::collections::BTreeMap;
+
 use api::wire::QueuedWaiter;
 
 use crate::contention::{LeaseContention, Pool, Waiters};
 use crate::exit::quoted;
-use crate::output::{Table, format_seconds};
+use crate::output::{Table, cell, format_seconds};
 
 /// The columns of [`LeaseContention::waiter_rows`].
 pub(crate) const WAITER_TITLES: [&str; 5] = ["POSITION", "HOLDER", "WAITED", "STATE", "WAITS FOR"];
@@ -38,23 +40,55 @@ impl LeaseContention {
     /// What a terminal shows below the row of the lease `name`.
     pub(crate) fn details(&self, name: &str) -> String {
         let mut text = String::new();
+        let mut rows = self.waiter_rows();
+        let unread = self.total().unwrap_or_default().saturating_sub(rows.len() as u64);
         if let Some(pool) = &self.pool {
-            let rows = pool
-                .held
-                .iter()
-                .map(|it| vec![format!("{name}/{}", it.slot), it.token.to_string(), it.holder.clone()]);
-            let table = Table::new(&["SLOT", "TOKEN", "HOLDER"]).format(&rows.collect::<Vec<_>>());
+            let table = if pool.has_shares() {
+                // The shares count the pool's waiters, whose rows follow those of the lease.
+                rows.truncate(self.queue.as_ref().map_or(0, |queue| queue.waiters.len()));
+                share_table(pool)
+            } else {
+                slot_table(name, pool)
+            };
             text += &format!("\n{}\n{table}", summary(name, pool));
         }
-        let rows = self.waiter_rows();
         if !rows.is_empty() {
             text += &format!("\n{}", Table::new(&WAITER_TITLES).format(&rows));
         }
-        match self.total().unwrap_or_default().saturating_sub(rows.len() as u64) {
+        match unread {
             0 => text,
             more => format!("{text}and {more} more, which `tenure queue` with this name lists\n"),
         }
     }
+}
+
+fn slot_table(name: &str, pool: &Pool) -> String {
+    let rows = pool
+        .held
+        .iter()
+        .map(|it| vec![format!("{name}/{}", it.slot), it.token.to_string(), it.holder.clone()]);
+    Table::new(&["SLOT", "TOKEN", "HOLDER"]).format(&rows.collect::<Vec<_>>())
+}
+
+/// One row for each holder that has a slot, or waits for one.
+fn share_table(pool: &Pool) -> String {
+    #[derive(Default)]
+    struct Share {
+        slots: u32,
+        waiters: u32,
+    }
+    let mut shares = BTreeMap::<&str, Share>::new();
+    for held in &pool.held {
+        shares.entry(&held.holder).or_default().slots += 1;
+    }
+    for waiter in pool.queue.iter().flat_map(|queue| &queue.waiters) {
+        // The cluster does not count a disconnected waiter as a worker's either.
+        shares.entry(&waiter.holder).or_default().waiters += u32::from(waiter.connected);
+    }
+    let rows = shares.into_iter().map(|(holder, share)| {
+        vec![holder.to_owned(), share.slots.to_string(), cell(pool.queue.as_ref().map(|_| share.waiters))]
+    });
+    Table::new(&["HOLDER", "SLOTS", "WAITERS"]).format(&rows.collect::<Vec<_>>())
 }
 
 /// One line such as `pool "gpu": 4 of 4 slots held, 7 waiting`.

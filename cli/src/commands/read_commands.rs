@@ -166,7 +166,12 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
         let reply = session.execute(Call::Get(call), patience).await?;
         let Reply::Lease(lease) = reply else { return Err(unexpected_reply()) };
         let contention = if args.columns.shows_waiters(format) || lease.held.is_none() {
-            Reader::new(&session, patience).contention(&lease, args.consistency.stale).await
+            let reader = Reader::new(&session, patience);
+            let mut contention = reader.contention(&lease, args.consistency.stale).await;
+            if let (Format::Table, Some(pool)) = (format, &mut contention.pool) {
+                reader.complete_shares(&lease, pool).await;
+            }
+            contention
         } else {
             LeaseContention::default()
         };

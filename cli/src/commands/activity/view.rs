@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use server::{ActivityReport, ApplicationActivity, ClientVersion, Durations, Episode, Hour};
+use server::{ActivityReport, ApplicationActivity, ClientVersion, Durations, Episode, Hour, TroubledShards};
 
 use crate::exit::quoted;
 use crate::output::{Table, cell, format_millis};
@@ -77,6 +77,7 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
             since(*at_ms),
         ));
     }
+    warnings.extend(report.troubled_shards.iter().map(|pool| shard_warning(pool, report.now_ms)));
     for application in &report.applications {
         let Some(denied_ms) = application.figures.last_denied_ms else { continue };
         let accepted_ms = application.figures.last_accepted_ms;
@@ -99,6 +100,42 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
         ));
     }
     warnings
+}
+
+/// Each trouble of a pool, with its remedy.
+fn shard_warning(pool: &TroubledShards, now_ms: u64) -> String {
+    let mut troubles = Vec::new();
+    if pool.unowned > 0 {
+        troubles.push(format!(
+            "No worker owns {} of {}, and a worker last polled {}; start a worker, or read its log.",
+            pool.unowned,
+            pool.slots,
+            ago(pool.last_poll_ms, now_ms),
+        ));
+    }
+    if let Some(first) = &pool.first_failing {
+        troubles.push(format!(
+            "The work of {} of {} fails, first in slot {} with {}; read the log of {}.",
+            pool.failing,
+            pool.slots,
+            first.slot,
+            quoted(&first.error),
+            quoted(&first.holder),
+        ));
+    }
+    if let Some(holder) = &pool.stuck_holder {
+        troubles.push(format!(
+            "No shard moves, because {} holds some and no longer waits for others; end that process, or \
+             revoke its shards.",
+            quoted(holder),
+        ));
+    }
+    format!(
+        "warning: the shards of {} in namespace {} need attention. {}",
+        quoted(&pool.name),
+        quoted(&pool.namespace),
+        troubles.join(" "),
+    )
 }
 
 /// One application with all its tables.
@@ -164,4 +201,31 @@ fn hour_row(hour: &Hour) -> Vec<String> {
     row.extend(hour.calls.by_kind().map(|(_, count)| count.to_string()));
     row.extend([took(hour.waits.first()), took(hour.holds.first())]);
     row
+}
+
+#[cfg(test)]
+mod tests {
+    use server::FailingShard;
+
+    use super::*;
+
+    #[test]
+    fn shard_warning_has_only_the_present_troubles() {
+        let pool = TroubledShards { name: "outbox".into(), slots: 8, ..TroubledShards::default() };
+        let first = FailingShard { slot: 5, holder: "pod-1".into(), error: "Key\nError".into() };
+        let cases = [
+            (TroubledShards { unowned: 3, ..pool.clone() }, "3 of 8"),
+            (
+                TroubledShards { failing: 2, first_failing: Some(first), ..pool.clone() },
+                r#"slot 5 with "Key\nError""#,
+            ),
+            (TroubledShards { stuck_holder: Some("pod-2".into()), ..pool }, "\"pod-2\""),
+        ];
+        for (pool, own) in &cases {
+            let warning = shard_warning(pool, 60_000);
+            for (_, text) in &cases {
+                assert_eq!(warning.contains(text), text == own, "{warning}");
+            }
+        }
+    }
 }
