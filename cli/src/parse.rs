@@ -295,6 +295,11 @@ pub(crate) fn slots() -> impl TypedValueParser<Value = u32> {
     within("the number of slots", 1, api::rules::POOL_SLOTS_MAX.into(), "").try_map(u32::try_from)
 }
 
+/// The number of shards.
+pub(crate) fn shards() -> impl TypedValueParser<Value = u32> {
+    within("the number of shards", 1, api::rules::POOL_SLOTS_MAX.into(), "").try_map(u32::try_from)
+}
+
 /// The limit on a job's attempts.
 pub(crate) fn attempts() -> impl TypedValueParser<Value = u32> {
     within("the number of attempts", 1, u32::MAX.into(), "").try_map(u32::try_from)

@@ -4,6 +4,7 @@
 
 mod line_signals;
 mod locks;
+mod shards;
 mod signals;
 mod systemd;
 

@@ -24,6 +24,7 @@ const NO_RETRIES: [&str; 2] = ["at_most_once", "count_failures"];
 // The headings of `--help`, which shows them in the order of their first fields.
 const LOCK: &str = "Locks";
 const LEADER: &str = "Leaders";
+const SHARDS: &str = "Shards";
 const JOB: &str = "Jobs";
 const PROCESSES: &str = "The command's processes";
 const OUTPUT: &str = "Output";
@@ -103,6 +104,15 @@ pub(crate) struct Run {
     /// A value that readers of the lease can see, such as the holder's address.
     #[arg(help_heading = LEADER, long, value_parser = parse::value())]
     pub(super) value: Option<String>,
+    /// Share the leases NAME/0 to NAME/(N-1) evenly with the other workers, and run the command once
+    /// for each shard of this worker. TENURE_SLOT is the shard's number. All workers need the same N.
+    ///
+    /// Before a shard moves, its command gets SIGTERM. The shard stays held until its processes have
+    /// ended, unless the lease is lost. A command that exits starts again after 5s, and a failure shows
+    /// in the shard's value. INT, TERM, HUP and QUIT stop all shards in the same way, and the run then
+    /// exits with 0. Each shard needs two further processes, so prefer tens of shards to hundreds.
+    #[arg(help_heading = SHARDS, long, value_name = "N", allow_negative_numbers = true, value_parser = parse::shards())]
+    pub(super) shards: Option<u32>,
     /// Run the command once for each time of this schedule, such as '0 3 * * *' or @daily. The run
     /// counts for the latest scheduled time. Skip it and exit with 0 if that has succeeded on any
     /// machine. The command gets TENURE_OCCURRENCE (the local time) and TENURE_SCHEDULED_AT (UTC).
@@ -270,6 +280,11 @@ fn incompatibility(args: &Run) -> Option<String> {
             quoted(second)
         ));
     }
+    if args.shards.is_some() {
+        let unfit = unfit_for_shards(args)
+            .map(|(flag, why)| format!("{flag} cannot be used with --shards, because {why}; omit it"));
+        return unfit.or_else(|| (args.names.len() > 1).then(|| one_name("--shards")));
+    }
     let (problem, outer) = match args.job_flag() {
         Some((flag, _)) if args.reuse => {
             return Some(format!(
@@ -288,4 +303,28 @@ fn incompatibility(args: &Run) -> Option<String> {
         _ => return None,
     };
     Some(format!("{problem}; nest two runs, as in `tenure run {outer} -- tenure run … -- COMMAND`"))
+}
+
+/// The first given flag that makes no sense with `--shards`, and the reason.
+fn unfit_for_shards(args: &Run) -> Option<(&'static str, &'static str)> {
+    const WAITS: &str = "a worker always waits for shards";
+    const NO_REPORT: &str = "a worker runs many commands, and writes no report";
+    const STAYS: &str = "a shard's command runs until it exits or the shard moves";
+    if let Some((flag, _)) = args.job_flag() {
+        return Some((flag, STAYS));
+    }
+    let flags = [
+        (args.slots.is_some(), "--slots", "--shards sets the size of the pool"),
+        (args.standby, "--standby", WAITS),
+        (args.timeout.is_some(), "--timeout", WAITS),
+        (args.conflict_exit_code.is_some(), "--conflict-exit-code", WAITS),
+        (args.reuse, "--reuse", "a worker must be able to hand its leases over"),
+        (args.value.is_some(), "--value", "a shard's value reports the failures of its command"),
+        (args.max_time.is_some(), "--max-time", STAYS),
+        (args.health.is_some(), "--health", STAYS),
+        (args.wait_for_children.is_some(), "--wait-for-children", "a move waits for them without a limit"),
+        (args.json, "--json", NO_REPORT),
+        (args.report.is_some(), "--report", NO_REPORT),
+    ];
+    flags.into_iter().find(|(is_given, ..)| *is_given).map(|(_, flag, why)| (flag, why))
 }

@@ -1,6 +1,7 @@
 //! The handle through which `tenure` starts and controls the guardian. It can also kill the process
 //! tree if the guardian fails.
 
+use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -22,11 +23,16 @@ use super::wire::{Event, LineBuffer, Order, line, send_file};
 const KILL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The connection to a running guardian.
-pub(crate) struct GuardianHandle {
-    tree: Tree,
+pub(crate) struct GuardianSocket {
     orders: UnixStream,
     events: tokio::net::UnixStream,
     lines: LineBuffer,
+}
+
+/// The only guardian of this process.
+pub(crate) struct GuardianHandle {
+    tree: Tree,
+    socket: GuardianSocket,
     /// `None` unless the command's stderr is copied.
     pub(super) last_line: Option<LastLine>,
 }
@@ -62,35 +68,22 @@ impl GuardianHandle {
     /// Registers the guardian's socket with the current runtime.
     pub(crate) fn register(process: GuardianProcess) -> io::Result<GuardianHandle> {
         let GuardianProcess { tree, socket, last_line } = process;
-        let events = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
-        Ok(GuardianHandle { tree, orders: socket, events, lines: LineBuffer::default(), last_line })
+        Ok(GuardianHandle { tree, socket: GuardianSocket::register(socket)?, last_line })
     }
 
-    /// Waits for the guardian to start. Returns `None` if it failed; the cause is then on stderr.
+    /// See [`GuardianSocket::ready`].
     pub(crate) async fn ready(&mut self) -> Option<ProcessId> {
-        if let Event::Ready(guardian) = self.next().await? { Some(guardian) } else { None }
+        self.socket.ready().await
     }
 
-    /// Sends an order and ignores errors. If the guardian is dead, [`GuardianHandle::next`] reports
-    /// that. If it is suspended, its acknowledgement never arrives.
+    /// See [`GuardianSocket::send`].
     pub(crate) fn send(&mut self, order: &Order) {
-        if let Ok(line) = line(order) {
-            let _ = self.orders.write_all(&line);
-        }
+        self.socket.send(order);
     }
 
-    /// Receives the next event, or `None` if the guardian has exited. Cancel-safe.
+    /// See [`GuardianSocket::next`].
     pub(crate) async fn next(&mut self) -> Option<Event> {
-        loop {
-            if let Some(event) = self.lines.next() {
-                return event.ok();
-            }
-            let mut bytes = [0; 4096];
-            match self.events.read(&mut bytes).await {
-                Ok(0) | Err(_) => return None,
-                Ok(read) => self.lines.push(&bytes[..read]),
-            }
-        }
+        self.socket.next().await
     }
 
     /// Kills all processes of this run, including the guardian. Returns the pids of the children
@@ -111,6 +104,54 @@ impl GuardianHandle {
     /// The processes that [`GuardianHandle::kill_all`] has killed.
     pub(crate) fn killed(&self) -> KillList {
         self.tree.killed.clone()
+    }
+}
+
+impl GuardianSocket {
+    /// Starts one of many guardians, and also returns the pid of the new child. Its command has an
+    /// empty stdin. This process becomes a subreaper.
+    pub(crate) fn start_for_shard(is_isolated: bool) -> io::Result<(GuardianSocket, i32)> {
+        prctl::set_child_subreaper(true)?;
+        let (ours, theirs) = UnixStream::pair()?;
+        send_file(&ours, File::open("/dev/null")?)?;
+        ours.set_nonblocking(true)?;
+        let socket = GuardianSocket::register(ours)?;
+        let mut guardian = if is_isolated { isolated_guardian()? } else { guardian() };
+        // Ctrl-C must reach a command only once, and `kill 0` in a command must spare the others.
+        let child = guardian.process_group(0).stdin(Stdio::from(OwnedFd::from(theirs))).spawn()?;
+        Ok((socket, super::pid_of(&child).as_raw()))
+    }
+
+    fn register(socket: UnixStream) -> io::Result<GuardianSocket> {
+        let events = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
+        Ok(GuardianSocket { orders: socket, events, lines: LineBuffer::default() })
+    }
+
+    /// Waits for the guardian to start. Returns `None` if it failed; the cause is then on stderr.
+    pub(crate) async fn ready(&mut self) -> Option<ProcessId> {
+        if let Event::Ready(guardian) = self.next().await? { Some(guardian) } else { None }
+    }
+
+    /// Sends an order and ignores errors. If the guardian is dead, [`GuardianSocket::next`] reports
+    /// that. If it is suspended, its acknowledgement never arrives.
+    pub(crate) fn send(&mut self, order: &Order) {
+        if let Ok(line) = line(order) {
+            let _ = self.orders.write_all(&line);
+        }
+    }
+
+    /// Receives the next event, or `None` if the guardian has exited. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Option<Event> {
+        loop {
+            if let Some(event) = self.lines.next() {
+                return event.ok();
+            }
+            let mut bytes = [0; 4096];
+            match self.events.read(&mut bytes).await {
+                Ok(0) | Err(_) => return None,
+                Ok(read) => self.lines.push(&bytes[..read]),
+            }
+        }
     }
 }
 

@@ -25,6 +25,8 @@
 //!       ─▶ acquisition, held ─▶ environment ─▶ supervisor ─▶ last_line, release ─▶ report
 //! ```
 //!
+//! With `--shards`, one process has a guardian for each shard, and `shards` replaces the rounds.
+//!
 //! A command can exit before its work is done, as `bash -c 'dump > >(xz >out)'` does. A job therefore
 //! *drains*: it keeps its leases, and waits a limited time for descendants in the command's session.
 //! A line of `-c` also drains after a signal, because its shell dies before its programs have cleaned up.
@@ -74,6 +76,7 @@ mod reuse;
 mod revocation;
 mod round;
 mod runner;
+mod shards;
 mod shell_line;
 mod signals;
 mod stop;

@@ -158,7 +158,7 @@ fn is_conflict(failure: &Failure) -> bool {
 
 /// The failure for a guardian that did not start. The guardian or `unshare` has already printed the
 /// cause.
-fn guardian_failed(args: &Run) -> Failure {
+pub(super) fn guardian_failed(args: &Run) -> Failure {
     let remedy = if args.pid_namespace {
         ". This machine may not allow PID namespaces, or lack util-linux 2.35: run as root, or omit --pid-namespace"
     } else {

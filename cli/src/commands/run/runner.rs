@@ -13,7 +13,7 @@ use super::cron::Cron;
 use super::job::JobRequest;
 use super::report::{self, Outcome, Report};
 use super::signals::Signals;
-use super::{failed_start, program, round, shell_line};
+use super::{failed_start, program, round, shards, shell_line};
 use crate::connect::runtime;
 use crate::exit::{Exit, Failure, escaped, quoted_list};
 use crate::output::say;
@@ -28,8 +28,11 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
         cron: None,
         job: None,
     };
-    if args.repeat && args.line.is_some() {
+    if (args.repeat || args.shards.is_some()) && args.line.is_some() {
         shell_line::check_syntax(&runner.argv);
+    }
+    if let Some(count) = args.shards {
+        return runtime()?.block_on(shards::run(args, count, &runner.argv, &mut runner.signals));
     }
     Ok(runtime()?.block_on(async {
         match runner.prepare().await {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tenure_client::{Guard, Instant, LossReason, Session};
 use tokio::task::JoinSet;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Interval, MissedTickBehavior};
 
 use super::args::Run;
 use super::drain::{DrainKind, DrainTimer};
@@ -35,6 +35,18 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A placeholder for a run that only reuses leases. The enclosing run's guardian enforces the real
 /// deadline.
 const NO_DEADLINE: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+
+/// How long the holder may act after it has sent a successful extend.
+pub(super) fn hold_time(ttl: Duration) -> Duration {
+    Duration::from_millis(api::rules::surely_within(api::rules::Ttl::from_millis(millis(ttl))).as_millis())
+}
+
+/// The times at which `safe_until` is polled.
+pub(super) fn poll_interval(hold: Duration) -> Interval {
+    let mut poll = tokio::time::interval((hold / 40).clamp(POLL_MIN, POLL_MAX));
+    poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    poll
+}
 
 pub(crate) struct Supervisor<'a> {
     args: &'a Run,
@@ -71,8 +83,7 @@ impl<'a> Supervisor<'a> {
         report: &'a mut Report,
     ) -> Supervisor<'a> {
         let ttl = held.guards().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
-        let hold = api::rules::surely_within(api::rules::Ttl::from_millis(millis(ttl)));
-        let hold = Duration::from_millis(hold.as_millis());
+        let hold = hold_time(ttl);
         let started_at = session.now();
         let health_every = args.health_every.unwrap_or(args.ttl / 3);
         Supervisor {
@@ -118,8 +129,7 @@ impl<'a> Supervisor<'a> {
 
     /// Returns true when the process tree is empty, or false if the guardian has failed.
     async fn supervise(&mut self) -> bool {
-        let mut poll = tokio::time::interval((self.hold / 40).clamp(POLL_MIN, POLL_MAX));
-        poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut poll = poll_interval(self.hold);
         let mut losses: JoinSet<_> =
             self.held.guards().map(|guard| revocation::loss(&self.session, guard)).collect();
         loop {

@@ -126,6 +126,18 @@ impl Tree {
         }
     }
 
+    /// Excludes a child that is not reaped yet, with its descendants.
+    pub(crate) fn exclude_child(&mut self, pid: i32) {
+        if let Some(stat) = stat(pid) {
+            self.preexisting.insert(pid, stat.start_time);
+        }
+    }
+
+    /// Undoes [`Tree::exclude_child`].
+    pub(crate) fn include_child(&mut self, pid: i32) {
+        self.preexisting.remove(&pid);
+    }
+
     /// The live processes, by pid.
     fn living(&self) -> io::Result<BTreeMap<i32, Stat>> {
         let all = all()?;
