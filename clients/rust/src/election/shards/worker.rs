@@ -43,10 +43,13 @@ pub(super) struct Worker<'a> {
     share: AtomicU32,
     advised: Notify,
     granted: Notify,
+    /// A shard has left `shards`.
+    ended: Notify,
 }
 
 struct OwnedShard {
     term: Term,
+    slot: u32,
     /// The last holder that a move has named.
     successor: Option<String>,
 }
@@ -59,8 +62,8 @@ impl<'a> Worker<'a> {
         margin: StopMargin,
         options: ShardOptions,
     ) -> Worker<'a> {
-        let (shards, share, advised, granted) = Default::default();
-        Worker { session, acquire, count, margin, options, shards, share, advised, granted }
+        let (shards, share, advised, granted, ended) = Default::default();
+        Worker { session, acquire, count, margin, options, shards, share, advised, granted, ended }
     }
 
     /// Returns after `stop` or an incurable error, once all work has ended.
@@ -126,7 +129,10 @@ impl<'a> Worker<'a> {
     }
 
     fn add(&self, shard: &Shard) {
-        self.shards().insert(shard.token(), OwnedShard { term: shard.term.clone(), successor: None });
+        self.shards().insert(
+            shard.token(),
+            OwnedShard { term: shard.term.clone(), slot: shard.slot, successor: None },
+        );
         self.granted.notify_one();
     }
 
@@ -134,9 +140,26 @@ impl<'a> Worker<'a> {
     where
         F: Future<Output = Result<(), E>>,
     {
+        self.await_earlier_work(&shard).await;
         shard.serve(self.options, work).await;
         let successor = self.shards().remove(&shard.token()).and_then(|owned| owned.successor);
+        self.ended.notify_waiters();
         shard.hand_over(successor).await;
+    }
+
+    /// After a loss, this worker can get a slot again while its old work still runs.
+    async fn await_earlier_work(&self, shard: &Shard) {
+        loop {
+            let ended = self.ended.notified();
+            let earlier = self
+                .shards()
+                .range(..shard.token())
+                .find_map(|(_, owned)| (owned.slot == shard.slot).then(|| owned.term.clone()));
+            let Some(lost) = earlier else { return };
+            lost.cancel();
+            drop(lost);
+            ended.await;
+        }
     }
 
     /// No error ends the poll: without advice, the pool still gives each slot an owner.
