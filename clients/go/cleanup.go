@@ -94,7 +94,8 @@ func (c *claimant) seekStrayGrant(doubtUntil clock.Instant) {
 }
 
 func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
-	c.client.schedule(min(clock.Now()+pause, doubtUntil), func() {
+	due := min(clock.Now()+pause, doubtUntil)
+	c.client.schedule(due, func() {
 		isClosing := c.client.open.Err() != nil
 		// A read can overtake the command, so even a closing client repeats an early look.
 		isEarly := pause == firstLook || slices.ContainsFunc(c.abandoned, isRecent)
@@ -103,7 +104,7 @@ func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 		if c.slots == nil {
 			isDecided = c.searchLease()
 		} else {
-			isDecided = c.searchPool() || !isEarly
+			isDecided = c.searchPool(min(due, clock.Now())) || !isEarly
 		}
 		switch {
 		case isLast:

@@ -30,6 +30,10 @@ type options struct {
 	isOnceEach    bool          // the call is OnceEach
 	scheduler     *scheduler    // set if the call is Schedule
 	cron, zone    string        // for the reports of Schedule
+
+	// These are set if the call is Shards.
+	poolReader *poolReader
+	onConfirm  func(isConfirming bool) // learns whether the call waits, or confirms a grant
 }
 
 // WithTTL sets how long the lease lasts after its last extend. The default is 15 s. The minimum is

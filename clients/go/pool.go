@@ -2,7 +2,12 @@ package tenure
 
 // This file has the background reads of a lock call on a pool.
 
-import "tenure/internal/clock"
+import (
+	"cmp"
+	"sync"
+
+	"tenure/internal/clock"
+)
 
 // checkPoolSize warns, once for each pool, if the first slot beyond the pool is held. That is only
 // advice, so the read needs no quorum.
@@ -17,13 +22,39 @@ func (c *Client) checkPoolSize(pool string, slots int) {
 	}
 }
 
-// searchPool releases the slot that this claimant has won, and reports whether there was one.
-func (c *claimant) searchPool() bool {
+// poolReader lists the slots of one holder. The waiters of Shards share one, because a worker can
+// cancel 32 of them at once, and each then searches the pool several times.
+type poolReader struct {
+	mu     sync.Mutex    // held during a read
+	began  clock.Instant // the start of the last successful read, or 0
+	leases []State       // its result
+}
+
+// read returns the result of a read that began after since.
+func (r *poolReader) read(c *claimant, since clock.Instant) ([]State, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.began > since {
+		return r.leases, nil
+	}
+	began := clock.Now()
+	query := c.client.query("prefix", c.name+"/")
+	query.Set("holder", c.holderName())
+	leases, _, err := c.client.fetchPages(c.client.cleanup, query)
+	if err == nil {
+		r.began = began
+		r.leases = leases
+	}
+	return leases, err
+}
+
+// searchPool releases the slot that this claimant has won by the time due, and reports whether there
+// was one.
+func (c *claimant) searchPool(due clock.Instant) bool {
+	reader := cmp.Or(c.poolReader, &poolReader{})
 	var leases []State
 	c.insist(func() (err error) {
-		query := c.client.query("prefix", c.name+"/")
-		query.Set("holder", c.holderName())
-		leases, _, err = c.client.fetchPages(c.client.cleanup, query)
+		leases, err = reader.read(c, due)
 		return err
 	})
 	for _, slot := range c.possibleSlots(leases) {

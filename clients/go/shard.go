@@ -24,10 +24,13 @@ type shard struct {
 	cancel    context.CancelCauseFunc
 	successor atomic.Pointer[string] // the last holder that a poll has named, if any
 	value     string                 // the published value; empty unless the work has failed
+	earlier   []*shard               // the lost terms of this slot whose work may still run
+	returned  chan struct{}          // closed when the work has ended for good
 }
 
 func newShard(worker context.Context, lease *Lease) *shard {
 	s := &shard{lease: lease, log: lease.claimant.client.log.With("lease", lease.Name(), "token", lease.Token())}
+	s.returned = make(chan struct{})
 	s.ctx, s.cancel = context.WithCancelCause(worker)
 	return s
 }
@@ -40,6 +43,7 @@ func (s *shard) moveTo(holder string) {
 
 // run returns when the term is cancelled, and its work has ended.
 func (s *shard) run(work Work) {
+	defer close(s.returned)
 	client := s.lease.claimant.client
 	if !client.beginWork(client.working) {
 		return
@@ -47,9 +51,8 @@ func (s *shard) run(work Work) {
 	defer client.works.Done()
 	term, ended := superviseTerm(s.ctx, s.cancel, s.lease)
 	defer ended()
-	returned := make(chan struct{})
-	defer close(returned)
-	defer context.AfterFunc(term, func() { s.warnIfSlow(returned) })()
+	defer context.AfterFunc(term, s.warnIfSlow)()
+	s.awaitEarlier(term)
 
 	pause := min(max(*s.lease.claimant.restartAfter, backoffMin), clock.Never)
 	for term.Err() == nil && !s.lease.isEnding() {
@@ -70,6 +73,19 @@ func (s *shard) run(work Work) {
 		}
 		clock.SleepUntil(term, restartAt)
 	}
+}
+
+// awaitEarlier keeps two works of one slot from overlapping in this worker. After a loss, it can get
+// the slot again while the old work still runs.
+func (s *shard) awaitEarlier(term context.Context) {
+	for _, lost := range s.earlier {
+		lost.lease.noteEnd(nil) // The new grant may be the first sign of the loss.
+		select {
+		case <-lost.returned:
+		case <-term.Done():
+		}
+	}
+	s.earlier = nil
 }
 
 // call runs the work once. If the work lasts, it no longer counts as failing.
@@ -97,9 +113,9 @@ func (s *shard) publish(term context.Context, value string) {
 	}
 }
 
-func (s *shard) warnIfSlow(returned <-chan struct{}) {
+func (s *shard) warnIfSlow() {
 	select {
-	case <-returned:
+	case <-s.returned:
 	case <-time.After(s.lease.claimant.ttl):
 		s.log.Warn("tenure: the work of a shard still runs one ttl after its cancellation, so the shard cannot move")
 	}

@@ -54,6 +54,7 @@ func (c *Client) Shards(ctx context.Context, name string, count int, work Work, 
 		return err
 	}
 	o.holder = &holder
+	o.poolReader = &poolReader{}
 	w := &shardWorker{
 		client: c, name: name, options: o, work: work, ctx: ctx, stop: stop,
 		granted: make(chan struct{}, 1), shards: map[uint64]*shard{},
@@ -122,8 +123,11 @@ type shardWorker struct {
 	failure error             // the first error that waiting cannot cure
 }
 
-// shardWaiter is an open acquire.
-type shardWaiter struct{ cancel context.CancelFunc }
+// shardWaiter is a lock call on the pool.
+type shardWaiter struct {
+	cancel       context.CancelFunc
+	isConfirming bool // it has left the queue with a grant; guarded by the worker's mutex
+}
 
 // shardAdvice is the response to a poll.
 type shardAdvice struct {
@@ -156,24 +160,43 @@ func (w *shardWorker) end(err error) {
 func (w *shardWorker) adjustWaiters() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	wanted := min(max(w.share-len(w.shards), shardWaitersMin), shardWaitersMax)
-	for len(w.waiters) > wanted {
-		newest := len(w.waiters) - 1
-		w.waiters[newest].cancel() // The lock call then looks for a grant that it may have won.
-		w.waiters = w.waiters[:newest]
+	open := slices.DeleteFunc(slices.Clone(w.waiters), func(waiter *shardWaiter) bool { return waiter.isConfirming })
+	confirming := len(w.waiters) - len(open)
+	wanted := min(max(w.share-len(w.shards)-confirming, shardWaitersMin), shardWaitersMax)
+	for _, surplus := range open[min(wanted, len(open)):] {
+		surplus.cancel() // The lock call then looks for a grant that it may have won.
+		w.removeLocked(surplus)
 	}
-	for len(w.waiters) < wanted && w.ctx.Err() == nil {
+	for count := len(open); count < wanted && w.ctx.Err() == nil; count++ {
 		ctx, cancel := context.WithCancel(w.ctx)
-		waiter := &shardWaiter{cancel}
+		waiter := &shardWaiter{cancel: cancel}
 		w.waiters = append(w.waiters, waiter)
 		w.spawn(func() { w.wait(ctx, waiter) })
 	}
 }
 
+func (w *shardWorker) removeLocked(waiter *shardWaiter) {
+	w.waiters = slices.DeleteFunc(w.waiters, func(other *shardWaiter) bool { return other == waiter })
+}
+
 // wait runs one acquire, and then the shard that it has won.
 func (w *shardWorker) wait(ctx context.Context, waiter *shardWaiter) {
 	defer waiter.cancel()
-	lease, err := w.client.campaign(ctx, w.name, w.options)
+	o := w.options
+	// A worker without a waiter has no share, so the replacement cannot wait for the confirmation.
+	o.onConfirm = func(isConfirming bool) {
+		w.mu.Lock()
+		waiter.isConfirming = isConfirming
+		w.mu.Unlock()
+		w.adjustWaiters()
+		if isConfirming {
+			select {
+			case w.granted <- struct{}{}:
+			default:
+			}
+		}
+	}
+	lease, err := w.client.campaign(ctx, w.name, o)
 	if lease == nil {
 		if err != nil || ctx.Err() == nil { // Without an error, the client has closed.
 			w.end(err)
@@ -182,7 +205,12 @@ func (w *shardWorker) wait(ctx context.Context, waiter *shardWaiter) {
 	}
 	s := newShard(w.ctx, lease)
 	w.mu.Lock()
-	w.waiters = slices.DeleteFunc(w.waiters, func(other *shardWaiter) bool { return other == waiter })
+	w.removeLocked(waiter)
+	for _, other := range w.shards {
+		if other.lease.Slot() == lease.Slot() {
+			s.earlier = append(s.earlier, other)
+		}
+	}
 	w.shards[lease.Token()] = s
 	w.mu.Unlock()
 	defer func() {
@@ -191,11 +219,6 @@ func (w *shardWorker) wait(ctx context.Context, waiter *shardWaiter) {
 		w.mu.Unlock()
 		s.end()
 	}()
-	w.adjustWaiters()
-	select {
-	case w.granted <- struct{}{}:
-	default:
-	}
 	s.run(w.work)
 }
 

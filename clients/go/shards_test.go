@@ -58,13 +58,18 @@ func TestShardsRestartsAWorkUnderItsGrant(t *testing.T) {
 	equal(t, must(f.Get(ctx, "a/0")).Held.Value, "")
 }
 
-func TestShardsReplacesALostShard(t *testing.T) {
+func TestShardsRestartsALostShardAfterItsOldWork(t *testing.T) {
 	f := setUp(t)
 	w := serveShards(t, f.Client, 1, longTTL)
 	first := receive(t, w.terms)
 	check(f.Revoke(ctx, "a/0", first.Token(), tenure.RevokeOptions{Now: true}))
 	receive(t, first.ctx.Done())
 	is(t, context.Cause(first.ctx), tenure.ErrLost)
+	until(t, func() bool {
+		held := must(f.Get(ctx, "a/0")).Held
+		return held != nil && held.HeldFor.Duration() > time.Second
+	})
+	equal(t, len(w.terms), 0)
 	w.finish <- errors.New("a cancelled work cannot fail Shards")
 	equal(t, receive(t, w.terms).Token() > first.Token(), true)
 }
