@@ -71,12 +71,14 @@ describe("shards", { concurrency: true }, () => {
     assert(!(await client.get("a/0")).held?.value);
   });
 
-  test("a lost shard is replaced", async (client) => {
+  test("a lost shard starts again after its old work", async (client) => {
     using worker = new Worker(client, { count: 1 });
     const { shard, fail } = await worker.run(0);
     await client.revoke("a/0", shard.token, { now: true });
     await until(() => shard.signal.aborted);
     assert(shard.signal.reason instanceof LeaseLostError);
+    await until(async () => ((await client.get("a/0")).held?.held_for_ms ?? 0) > 1000);
+    assert.equal(worker.runs.length, 1);
     fail(new Error("a cancelled work cannot fail the call"));
     assert((await worker.run(1)).shard.token > shard.token);
   });

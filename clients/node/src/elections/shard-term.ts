@@ -22,16 +22,29 @@ export class ShardTerm extends Term {
   successor: string | undefined;
   /** The published value: empty unless the work has failed, and undefined if it is unknown. */
   #value: string | undefined = "";
+  /** Aborts when the work has ended for good. */
+  readonly #running = new Scope();
 
   moveTo(holder: string): void {
     this.successor = holder;
     this.cancel(new DOMException(`shard "${this.lease.name}" moves to "${holder}"`, "AbortError"));
   }
 
-  /** Resolves when the term is cancelled, and its work has ended. Throws as `run` does. */
-  async serve(work: ShardWork): Promise<void> {
-    using running = new Scope();
+  /**
+   * Resolves when the term is cancelled, and its work has ended. Throws as `run` does.
+   *
+   * After a loss, a worker can get the slot again while the old work still runs. The new work waits
+   * for those `earlier` terms.
+   */
+  async serve(work: ShardWork, earlier: ShardTerm[]): Promise<void> {
+    using running = this.#running;
     using listener = onAbort(this.lease.signal, () => void this.#warnIfSlow(running));
+    for (const lost of earlier.splice(0)) {
+      // The new grant may be the first sign of the loss.
+      lost.keeper.notify({ code: "lost", message: "the grant has ended" });
+      using waiting = new Scope(lost.#running, this.lease.signal);
+      await sleepUntil(Infinity, waiting);
+    }
     await this.run(() => this.#repeat(work), { watches: false });
   }
 

@@ -29,6 +29,7 @@ import {
   clamp,
 } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
+import { SharedRead } from "../runtime/shared-read.js";
 import { warn } from "../runtime/warnings.js";
 import {
   type Terms,
@@ -67,7 +68,7 @@ function parseShardTerms({ count, ...options }: ShardsOptions): Terms {
     checkRange("restartAfterMs", options.restartAfterMs, 0, PERIOD_MAX);
   const terms = parseTerms(options, "stopMarginMs", "restartAfterMs");
   const stopMarginMs = terms.stopMarginMs ?? terms.ttlMs / 5;
-  return { ...terms, stopMarginMs, slots: count, standby: true };
+  return { ...terms, stopMarginMs, slots: count, standby: true, poolRead: new SharedRead() };
 }
 
 /** Waits for a member's welcome. Calls with the same holder name would count as one worker. */
@@ -82,8 +83,8 @@ class Worker {
   readonly #open: Scope;
   /** The watch, the waiters and the terms. They never reject. */
   readonly #tasks = new Set<Promise<void>>();
-  /** Each cancels an open acquire. Oldest first. */
-  #waiters: Scope[] = [];
+  /** Each cancels a lock call, and maps to whether that has left the queue with a grant. Oldest first. */
+  readonly #waiters = new Map<Scope, boolean>();
   /** By token, until the work has ended. */
   readonly #shards = new Map<bigint, ShardTerm>();
   /** How many shards the last poll has advised. */
@@ -128,12 +129,17 @@ class Worker {
 
   /** Keeps an acquire open for each slot that the worker lacks. */
   #adjustWaiters(): void {
-    const wanted = clamp(this.#share - this.#shards.size, SHARD_WAITERS_MIN, SHARD_WAITERS_MAX);
-    // An aborted lock call looks for a grant that it may have won.
-    for (const surplus of this.#waiters.splice(wanted)) surplus.abort();
-    while (this.#waiters.length < wanted && !this.#open.aborted) {
+    const open = [...this.#waiters.keys()].filter((waiter) => !this.#waiters.get(waiter));
+    const confirming = this.#waiters.size - open.length;
+    const lacking = this.#share - this.#shards.size - confirming;
+    const wanted = clamp(lacking, SHARD_WAITERS_MIN, SHARD_WAITERS_MAX);
+    for (const surplus of open.slice(wanted)) {
+      this.#waiters.delete(surplus);
+      surplus.abort(); // The lock call then looks for a grant that it may have won.
+    }
+    for (let count = open.length; count < wanted && !this.#open.aborted; count++) {
       const waiter = new Scope(this.#open);
-      this.#waiters.push(waiter);
+      this.#waiters.set(waiter, false);
       this.#spawn(this.#wait(waiter));
     }
   }
@@ -142,21 +148,29 @@ class Worker {
   async #wait(waiter: Scope): Promise<void> {
     const { session, name, terms } = this;
     const { signal } = waiter;
+    // A worker without a waiter has no share, so the replacement cannot wait for the confirmation.
+    const onConfirm = (isConfirming: boolean): void => {
+      if (signal.aborted || this.#waiters.get(waiter) === isConfirming) return;
+      this.#waiters.set(waiter, isConfirming);
+      this.#adjustWaiters();
+      if (isConfirming) this.#granted[Symbol.dispose]();
+    };
     const keeper = await keepTrying(session, signal, () =>
-      lock(session, name, { ...terms, signal }),
+      lock(session, name, { ...terms, signal, onConfirm }),
     );
-    this.#waiters = this.#waiters.filter((other) => other !== waiter);
+    this.#waiters.delete(waiter);
     waiter[Symbol.dispose]();
     if (keeper) await this.#serve(keeper);
   }
 
   async #serve(keeper: Keeper): Promise<void> {
     const term = new ShardTerm(keeper, this.#open.signal);
+    const earlier = [...this.#shards.values()].filter(
+      ({ lease }) => lease.slot === term.lease.slot,
+    );
     this.#shards.set(keeper.grant.token, term);
     try {
-      this.#adjustWaiters();
-      this.#granted[Symbol.dispose]();
-      await term.serve(this.work);
+      await term.serve(this.work, earlier);
     } finally {
       this.#shards.delete(keeper.grant.token);
       await endTerm(keeper, { successor: term.successor });

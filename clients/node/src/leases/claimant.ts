@@ -71,7 +71,9 @@ export class Claimant {
       const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
       const priority = isUnderway ? "underway" : undefined;
       const timing: Request = { deadline, waitEnd, standby, priority, isWaiting: timeoutMs !== 0 };
+      this.terms.onConfirm?.(false);
       const belief = this.#note(await this.#send({ path, body }, timing, signal));
+      this.terms.onConfirm?.(true);
       try {
         return await this.#confirm(belief, deadline, signal);
       } catch (error) {
@@ -206,13 +208,14 @@ export class Claimant {
     // A closing client cannot wait that long, but its read must not overtake the acquire.
     if (!(await sleepUntil(doubtUntil, this.session.open.signal, { ref })))
       await sleepUntil(this.#settledAt, this.session.cleanup.signal);
-    const grants = await this.session.janitor.insist(() => this.#findPossibleGrants(name));
+    const due = exactNow();
+    const grants = await this.session.janitor.insist(() => this.#findPossibleGrants(name, due));
     // The cluster refuses a release if the grant belongs to another instance.
     for (const grant of grants ?? []) await this.#releaseIfNewer(grant);
   }
 
-  async #findPossibleGrants(name: string): Promise<GrantId[]> {
-    if (this.terms.slots) return findPossibleSlots(this.session, name, this);
+  async #findPossibleGrants(name: string, due: number): Promise<GrantId[]> {
+    if (this.terms.slots) return findPossibleSlots(this.session, name, this, due);
     const { held } = await this.session.get(name, this.session.cleanup.signal);
     return held?.holder.normalize() === this.holder ? [{ name, token: held.token }] : [];
   }

@@ -5,6 +5,7 @@ import type { LeaseState } from "../messages.js";
 import { RATE_MIN, exactNow } from "../runtime/clock.js";
 import { EFFECT_MARGIN, discountDrift } from "../runtime/limits.js";
 import { warn } from "../runtime/warnings.js";
+import type { Terms } from "../settings/arguments.js";
 import type { Session } from "./session.js";
 
 /** Warns, once for each pool, if the first slot beyond the pool is held. */
@@ -28,10 +29,13 @@ export async function checkPoolSize(session: Session, pool: string, slots: numbe
 export async function findPossibleSlots(
   session: Session,
   pool: string,
-  call: { holder: string; beganAt: number },
+  call: { holder: string; beganAt: number; terms: Terms },
+  due: number,
 ): Promise<GrantId[]> {
   const filter = { prefix: `${pool}/`, holder: call.holder };
-  const { leases } = await session.list(filter, session.cleanup.signal);
+  const list = async (): Promise<LeaseState[]> =>
+    (await session.list(filter, session.cleanup.signal)).leases;
+  const leases = await (call.terms.poolRead?.after(due, list) ?? list());
   const ageMax = (exactNow() - call.beganAt) / RATE_MIN + EFFECT_MARGIN;
   const slots = [];
   for (const { name, held } of leases) {

@@ -2,9 +2,11 @@
 
 import { inspect } from "node:util";
 import { usageError } from "../errors.js";
+import type { LeaseState } from "../messages.js";
 import type { JobOptions, LockOptions } from "../options.js";
 import { now } from "../runtime/clock.js";
 import { SLOTS_MAX, TTL_DEFAULT, TTL_MAX, TTL_MIN } from "../runtime/limits.js";
+import type { SharedRead } from "../runtime/shared-read.js";
 
 /** Checked options, with their defaults. */
 export interface Terms extends LockOptions, JobOptions {
@@ -18,6 +20,10 @@ export interface Terms extends LockOptions, JobOptions {
   standby?: boolean;
   /** The caller holds another lease while it waits, so this call goes before those that begin. */
   isUnderway?: boolean;
+  /** A worker of `shards` can cancel 32 calls at once, and they share their searches of the pool. */
+  poolRead?: SharedRead<LeaseState[]>;
+  /** Learns whether the call waits, or confirms a grant. */
+  onConfirm?: (isConfirming: boolean) => void;
 }
 
 /** `extra` lists the valid options besides those of `LeaseOptions`. */
