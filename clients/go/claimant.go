@@ -63,25 +63,19 @@ func (c *claimant) win(ctx context.Context) (belief, error) {
 		if c.slots != nil {
 			r.body.Slots = *c.slots
 		}
-		c.noteConfirming(false)
+		c.waiter.setConfirming(false)
 		a, err := c.send(ctx, c.waiting(r))
 		if err != nil {
 			return belief{}, err
 		}
 		c.grant = a.reply
-		c.noteConfirming(true)
+		c.waiter.setConfirming(true)
 		b, err := c.confirm(ctx, a.sentAt, deadline)
 		problem := problemOf(err)
 		canRetry := isTransient(err) || problem.isGone() || problem.isLocked()
 		if !canRetry || ctx.Err() != nil || clock.Now() >= deadline {
 			return b, err
 		}
-	}
-}
-
-func (c *claimant) noteConfirming(isConfirming bool) {
-	if c.onConfirm != nil {
-		c.onConfirm(isConfirming)
 	}
 }
 

@@ -33,7 +33,7 @@ type options struct {
 
 	// These are set if the call is Shards.
 	poolReader *poolReader
-	onConfirm  func(isConfirming bool) // learns whether the call waits, or confirms a grant
+	waiter     *shardWaiter
 }
 
 // WithTTL sets how long the lease lasts after its last extend. The default is 15 s. The minimum is

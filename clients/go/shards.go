@@ -125,8 +125,28 @@ type shardWorker struct {
 
 // shardWaiter is a lock call on the pool.
 type shardWaiter struct {
+	worker       *shardWorker
 	cancel       context.CancelFunc
 	isConfirming bool // it has left the queue with a grant; guarded by the worker's mutex
+}
+
+// setConfirming replaces a waiter as soon as it has a grant, because a worker without a waiter has no
+// share. The receiver is nil in other lock calls.
+func (waiter *shardWaiter) setConfirming(isConfirming bool) {
+	if waiter == nil {
+		return
+	}
+	w := waiter.worker
+	w.mu.Lock()
+	waiter.isConfirming = isConfirming
+	w.mu.Unlock()
+	w.adjustWaiters()
+	if isConfirming {
+		select {
+		case w.granted <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // shardAdvice is the response to a poll.
@@ -169,7 +189,7 @@ func (w *shardWorker) adjustWaiters() {
 	}
 	for count := len(open); count < wanted && w.ctx.Err() == nil; count++ {
 		ctx, cancel := context.WithCancel(w.ctx)
-		waiter := &shardWaiter{cancel: cancel}
+		waiter := &shardWaiter{worker: w, cancel: cancel}
 		w.waiters = append(w.waiters, waiter)
 		w.spawn(func() { w.wait(ctx, waiter) })
 	}
@@ -183,19 +203,7 @@ func (w *shardWorker) removeLocked(waiter *shardWaiter) {
 func (w *shardWorker) wait(ctx context.Context, waiter *shardWaiter) {
 	defer waiter.cancel()
 	o := w.options
-	// A worker without a waiter has no share, so the replacement cannot wait for the confirmation.
-	o.onConfirm = func(isConfirming bool) {
-		w.mu.Lock()
-		waiter.isConfirming = isConfirming
-		w.mu.Unlock()
-		w.adjustWaiters()
-		if isConfirming {
-			select {
-			case w.granted <- struct{}{}:
-			default:
-			}
-		}
-	}
+	o.waiter = waiter
 	lease, err := w.client.campaign(ctx, w.name, o)
 	if lease == nil {
 		if err != nil || ctx.Err() == nil { // Without an error, the client has closed.
