@@ -396,7 +396,7 @@ class Driver:
             session = self.workers[request["id"]] = tenure.sync.open()
             await call(session.shards, request["name"], work.block, **options)
             return
-        task = asyncio.create_task(self.session.shards(request["name"], work.run, **options))
+        task = asyncio.create_task(call(self.session.shards, request["name"], work.run, **options))
         self.schedules[request["id"]] = task
         with contextlib.suppress(asyncio.CancelledError):
             await task

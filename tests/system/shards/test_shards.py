@@ -33,10 +33,16 @@ def new_fleet(
     languages: tuple[str, ...],
     options: Options,
     workers: int,
-    **cluster: bool,
+    on_postgres: bool | None = None,
 ) -> Fleet:
+    """A test that chooses a store gets three members."""
     with Starting():
-        fleet = Fleet(stack, Tenure(stack, 3 if cluster else 1, **cluster), languages, options)
+        fleet = Fleet(
+            stack,
+            Tenure(stack, 1 if on_postgres is None else 3, on_postgres=bool(on_postgres)),
+            languages,
+            options,
+        )
         for _ in range(workers):
             fleet.await_waiter(fleet.start())
     return fleet
