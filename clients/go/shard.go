@@ -20,6 +20,7 @@ var errMoved = errors.New("tenure: the shard moves to another worker")
 type shard struct {
 	lease     *Lease
 	log       *slog.Logger
+	worker    context.Context // ends at a shutdown
 	ctx       context.Context // ends with the worker, at a move, or at a revoke
 	cancel    context.CancelCauseFunc
 	successor atomic.Pointer[string] // the last holder that a poll has named, if any
@@ -30,6 +31,7 @@ type shard struct {
 
 func newShard(worker context.Context, lease *Lease) *shard {
 	s := &shard{lease: lease, log: lease.claimant.client.log.With("lease", lease.Name(), "token", lease.Token())}
+	s.worker = worker
 	s.returned = make(chan struct{})
 	s.ctx, s.cancel = context.WithCancelCause(worker)
 	return s
@@ -52,7 +54,7 @@ func (s *shard) run(work Work) {
 	term, ended := superviseTerm(s.ctx, s.cancel, s.lease)
 	defer ended()
 	defer context.AfterFunc(term, s.warnIfSlow)()
-	s.awaitEarlier(term)
+	s.awaitEarlier()
 
 	pause := min(max(*s.lease.claimant.restartAfter, backoffMin), clock.Never)
 	for term.Err() == nil && !s.lease.isEnding() {
@@ -62,6 +64,11 @@ func (s *shard) run(work Work) {
 		case term.Err() != nil || s.lease.isEnding():
 			if err != nil && !isCancellation(term, err) {
 				s.log.Warn("tenure: the cancelled work has failed", "error", err)
+			}
+			if context.Cause(s.lease.ending) == ErrReleased {
+				// A waiter gets the slot again at once. Its term waits for this one, so the work cannot spin.
+				s.log.Warn("tenure: the work of a shard has released its lease; leave that to Shards")
+				clock.SleepUntil(s.worker, restartAt)
 			}
 			return
 		case err != nil:
@@ -77,28 +84,28 @@ func (s *shard) run(work Work) {
 
 // awaitEarlier keeps two works of one slot from overlapping in this worker. After a loss, it can get
 // the slot again while the old work still runs.
-func (s *shard) awaitEarlier(term context.Context) {
+func (s *shard) awaitEarlier() {
 	for _, lost := range s.earlier {
 		lost.lease.noteEnd(nil) // The new grant may be the first sign of the loss.
-		select {
-		case <-lost.returned:
-		case <-term.Done():
-		}
+		<-lost.returned
 	}
 	s.earlier = nil
 }
 
 // call runs the work once. If the work lasts, it no longer counts as failing.
 func (s *shard) call(term context.Context, work Work) error {
+	running, end := context.WithCancel(term)
 	recovered := make(chan struct{})
-	recovery := time.AfterFunc(shardRecovery, func() {
+	go func() {
 		defer close(recovered)
-		s.publish(term, "")
-	})
-	defer func() {
-		if !recovery.Stop() {
-			<-recovered
+		for pause := shardRecovery; s.value != "" && clock.SleepUntil(running, clock.Now()+pause); {
+			s.publish(term, "")
+			pause = s.lease.claimant.ttl
 		}
+	}()
+	defer func() {
+		end()
+		<-recovered
 	}()
 	return work(term, s.lease)
 }

@@ -58,6 +58,16 @@ func TestShardsRestartsAWorkUnderItsGrant(t *testing.T) {
 	equal(t, must(f.Get(ctx, "a/0")).Held.Value, "")
 }
 
+func TestShardsPausesAfterAWorkThatUnlocks(t *testing.T) {
+	f := setUp(t)
+	w := serveShards(t, f.Client, 1, longTTL, tenure.WithRestartAfter(time.Second))
+	check(receive(t, w.terms).Unlock(ctx))
+	endedAt := time.Now()
+	w.finish <- nil
+	receive(t, w.terms)
+	equal(t, time.Since(endedAt) > 900*time.Millisecond, true)
+}
+
 func TestShardsRestartsALostShardAfterItsOldWork(t *testing.T) {
 	f := setUp(t)
 	w := serveShards(t, f.Client, 1, longTTL)

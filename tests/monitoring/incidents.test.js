@@ -30,7 +30,10 @@ describe("after an incident, the dashboard shows", () => {
     const page = await open(member, "");
     const attention = card(page, "Needs attention");
     await shows(attention, /billing\/outbox in prodshards without a worker1 of 3 have no owner/);
-    await shows(attention, /1 of 3 fail, such as 1 with <u>KeyError: read the log of relay-1/);
+    await shows(
+      attention,
+      /1 of 3 have failed lately, such as 1 with <u>KeyError: read the log of relay-1/,
+    );
     await follow(attention, "billing/outbox");
     await shows(column(card(page, "Workers"), "Shards"), ["2"]);
     await assertAccessible(page);

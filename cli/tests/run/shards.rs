@@ -83,6 +83,20 @@ fn signal_stops_and_releases_all_shards() {
 }
 
 #[test]
+fn repeated_signal_kills_a_command_that_ignores_the_first() {
+    let node = Server::start();
+    let run = worker(&node, "--shards 1 --ttl 3s", &format!("trap '' TERM; {ANNOUNCE}; exec sleep 1000"));
+    until("the shard runs", || started(&run).len() == 1);
+    let pid = started(&run)[&0].pid;
+    run.signal(Signal::SIGTERM);
+    until("the warning", || run.stderr().contains("cannot move"));
+    assert!(is_alive(pid) && !is_free(&node, "job/0"));
+    run.signal(Signal::SIGTERM);
+    assert_eq!(run.end().code, Some(0));
+    assert!(!is_alive(pid) && is_free(&node, "job/0"));
+}
+
+#[test]
 fn failed_command_starts_again_in_place_and_is_reported() {
     let node = Server::start();
     let script = format!(
@@ -100,7 +114,7 @@ fn failed_command_starts_again_in_place_and_is_reported() {
     let log = run.stderr();
     assert!(log.contains("\"job/0\" failed: exit code 3") && !log.contains("job/2"), "{log}");
     let warnings = || String::from_utf8(node.tenure(&["activity"]).stderr).unwrap();
-    until("the activity warns", || warnings().contains("2 of 4 fails, first in slot 0 with \"exit code 3\""));
+    until("the activity warns", || warnings().contains("5 minutes, first in slot 0 with \"exit code 3\""));
 }
 
 #[test]

@@ -71,6 +71,16 @@ describe("shards", { concurrency: true }, () => {
     assert(!(await client.get("a/0")).held?.value);
   });
 
+  test("a work that releases its shard pauses first", async (client) => {
+    using worker = new Worker(client, { count: 1, restartAfterMs: 500 });
+    const { shard, finish } = await worker.run(0);
+    await shard.release();
+    const endedAt = performance.now();
+    finish();
+    await worker.run(1);
+    assert(performance.now() - endedAt >= 490);
+  });
+
   test("a lost shard starts again after its old work", async (client) => {
     using worker = new Worker(client, { count: 1 });
     const { shard, fail } = await worker.run(0);

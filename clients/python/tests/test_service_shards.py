@@ -75,6 +75,32 @@ class Shards(ServiceTest):
             self.assertTrue(service.health().healthy)
         self.assertEqual(self.ends("a/0"), ["released"])
 
+    def test_work_that_releases_its_shard_or_cancels_its_task_pauses_first(self):
+        async def release(shard):
+            await shard.release()
+
+        async def cancel(_):
+            asyncio.current_task().cancel()
+            await asyncio.Future()
+
+        async def gaps(end):
+            starts = []
+
+            async def work(shard):
+                starts.append(time.monotonic())
+                await end(shard)
+
+            async with tenure.connect(self.server.address) as session:
+                call = session.shards(self.lease(end.__name__), work, count=1, restart_after=0.5)
+                worker = asyncio.create_task(call)
+                await asyncio.to_thread(until, "two starts", lambda: starts[1:] or worker.done())
+            await worker
+            return starts[1] - starts[0]
+
+        for end in (release, cancel):
+            with self.assertLogs("tenure"):
+                self.assertGreaterEqual(asyncio.run(gaps(end)), 0.49)
+
     def test_work_that_outlasts_the_stop_keeps_its_shard(self):
         service, began, may_end = self.new_service(), [], threading.Event()
         self.addCleanup(may_end.set)

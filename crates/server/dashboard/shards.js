@@ -37,10 +37,13 @@ export function troubledItem(pool, now) {
   const problems = [
     unowned > 0 && [`${count(unowned)} of ${count(slots)} have no owner; last worker ${since} ago`],
     first && [
-      `${count(failing)} of ${count(slots)} fail, such as ${first.slot} with `,
+      `${count(failing)} of ${count(slots)} have failed lately, such as ${first.slot} with `,
       userText(first.error),
       ": read the log of ",
       userText(first.holder),
+    ],
+    pool.other_slots && [
+      `Workers have the counts ${slots} and ${pool.other_slots}, and can process the same key`,
     ],
     stuck && [userText(stuck), " does not give up its shards: end that process"],
   ].filter((problem) => Array.isArray(problem));

@@ -311,6 +311,7 @@ export interface TroubledShards extends LeaseKey {
   failing: number;
   first_failing?: { slot: number; holder: string; error: string };
   stuck_holder?: string;
+  other_slots?: number;
   last_poll_ms: number;
 }
 

@@ -110,7 +110,7 @@ groups:
             {{ $labels.job }} have no worker.
           runbook_url: docs/reference/monitoring.md#shards
 
-      # A shard counts for five minutes after its last failure, so one failure does not alert.
+      # A shard counts for five minutes after its last failure, so with the default pause, one does not alert.
       - alert: TenureShardsFailing
         expr: max by (job, lease_namespace, lease_name) (tenure_shards_failing)
         for: 6m

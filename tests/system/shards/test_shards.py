@@ -2,10 +2,11 @@
 
 import contextlib
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import pytest
-from rig import Starting, Tenure, until
+from rig import Starting, Tenure, request, until
 
 from . import events
 from .fleet import LANGUAGES, POOL, Fleet, Options, prerequisites
@@ -109,8 +110,11 @@ def test_failing_shard_moves_no_other_and_is_reported(
         return [term for term in fleet.terms() if term.slot == 0]
 
     def is_even() -> bool:
-        fleet.terms()
-        return sorted(replica.share() for replica in fleet.serving) == [9, 10]
+        owner = max(starts_of_slot_0(), key=lambda term: term.start, default=None)
+        shares = {
+            it.share() + (owner is not None and it.name == owner.worker) for it in fleet.serving
+        }
+        return shares == {10} and sum(it.share() for it in fleet.serving) == 19
 
     until("even shares", is_even)
     since, count = time.time(), len(starts_of_slot_0())
@@ -136,6 +140,32 @@ def test_worker_that_keeps_crashing_costs_about_one_share(stack: contextlib.Exit
     assert 0 < max(lacking) <= 256 // 5 + 8, lacking
     fleet.settle()
     assert faults(fleet.terms()) == []
+
+
+def test_poll_of_a_reader_is_not_remembered(stack: contextlib.ExitStack) -> None:
+    cluster = Tenure(stack, secure=True)
+    [member], app = cluster.members, cluster.new_token("billing", "app", "default")
+    reader = cluster.new_token("monitor", "reader", "default")
+
+    def call(token: str, method: str, path: str, body: object = None) -> None:
+        headers = {"authorization": f"Bearer {token}"}
+        request(member.address, method, path, body, headers=headers, tls=member.tls, seconds=120)
+
+    callers = stack.enter_context(ThreadPoolExecutor())
+    stack.callback(cluster.kill)
+    for pool, token in (("billing/read", reader), ("billing/worked", app)):
+        member.ask("/v1/claim", {"name": f"{pool}/0", "holder": "a", "ttl_ms": 600_000})
+        callers.submit(
+            call,
+            app,
+            "POST",
+            "/v1/acquire",
+            {"name": pool, "holder": "b", "slots": 1, "timeout_ms": 120_000},
+        )
+        until("a waiter", lambda: member.ask(f"/v1/queue?name={pool}")["pool"]["total"])  # noqa: B023
+        call(token, "GET", f"/v1/shards?name={pool}&holder=b&slots=8")
+    troubled = until("a report", lambda: member.ask("/v1/activity")["troubled_shards"], pause_min=1)
+    assert [pool["name"] for pool in troubled] == ["billing/worked"]
 
 
 def test_judge_finds_two_owners_and_a_falling_token() -> None:

@@ -115,7 +115,7 @@ fn shard_warning(pool: &TroubledShards, now_ms: u64) -> String {
     }
     if let Some(first) = &pool.first_failing {
         troubles.push(format!(
-            "The work of {} of {} fails, first in slot {} with {}; read the log of {}.",
+            "The work of {} of {} has failed in the last 5 minutes, first in slot {} with {}; read the log of {}.",
             pool.failing,
             pool.slots,
             first.slot,
@@ -123,10 +123,15 @@ fn shard_warning(pool: &TroubledShards, now_ms: u64) -> String {
             quoted(&first.holder),
         ));
     }
+    if let Some(other) = pool.other_slots {
+        troubles.push(format!(
+            "Workers have the counts {} and {other}, and can process the same key; give all the same count.",
+            pool.slots,
+        ));
+    }
     if let Some(holder) = &pool.stuck_holder {
         troubles.push(format!(
-            "No shard moves, because {} holds some and no longer waits for others; end that process, or \
-             revoke its shards.",
+            "{} has not given up a shard for a minute; end that process, or revoke its shards.",
             quoted(holder),
         ));
     }
@@ -219,6 +224,7 @@ mod tests {
                 TroubledShards { failing: 2, first_failing: Some(first), ..pool.clone() },
                 r#"slot 5 with "Key\nError""#,
             ),
+            (TroubledShards { other_slots: Some(16), ..pool.clone() }, "8 and 16"),
             (TroubledShards { stuck_holder: Some("pod-2".into()), ..pool }, "\"pod-2\""),
         ];
         for (pool, own) in &cases {

@@ -110,7 +110,8 @@ pub(crate) struct Run {
     /// Before a shard moves, its command gets SIGTERM. The shard stays held until its processes have
     /// ended, unless the lease is lost. A command that exits starts again after 5s, and a failure shows
     /// in the shard's value. INT, TERM, HUP and QUIT stop all shards in the same way, and the run then
-    /// exits with 0. Each shard needs two further processes, so prefer tens of shards to hundreds.
+    /// exits with 0. A second signal kills the commands. Each shard needs two further processes, so prefer
+    /// tens of shards to hundreds.
     #[arg(help_heading = SHARDS, long, value_name = "N", allow_negative_numbers = true, value_parser = parse::shards())]
     pub(super) shards: Option<u32>,
     /// Run the command once for each time of this schedule, such as '0 3 * * *' or @daily. The run

@@ -17,7 +17,8 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tenure_client::{LossReason, Session, Shard};
-use tokio::time::sleep;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
 
 use super::args::{self, Run};
 use super::guardian_handle::GuardianSocket;
@@ -38,6 +39,9 @@ use crate::output::say;
 /// The bounds of the delay between rounds of SIGKILL. A process in uninterruptible sleep may linger.
 const KILL_INTERVAL_MIN: Duration = Duration::from_millis(2);
 const KILL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// A second signal kills the commands. Before this time, it may be a supervisor's copy of the first.
+const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 /// Serves shards until a signal, and returns when they are released.
 pub(super) async fn run(
@@ -60,15 +64,33 @@ pub(super) async fn run(
             _ = signals.interruption() => return Ok(Exit::Done),
         };
         let recipients = Cell::new(Recipients::Tenure);
-        let worker = Worker { args, argv, session: &session, relay: relay.as_ref(), strays, recipients };
-        let shutdown = async {
+        let worker = Worker {
+            args,
+            argv,
+            session: &session,
+            relay: relay.as_ref(),
+            strays,
+            recipients,
+            must_kill: Cell::new(false),
+        };
+        let stop = Notify::new();
+        let listen = async {
             signals.interruption().await;
             worker.recipients.set(Recipients::Unknown);
+            stop.notify_one();
+            let repeats_at = Instant::now() + REPEAT_AFTER;
+            loop {
+                signals.interruption().await;
+                worker.must_kill.set(worker.must_kill.get() || Instant::now() >= repeats_at);
+            }
         };
         let shards = session.shards(&args.names[0], count).namespace(&args.cluster.namespace);
         // Each guardian keeps the margin by itself.
         let shards = shards.holder(holder).ttl(args.ttl).stop_margin(Duration::ZERO).publish_messages();
-        let result = shards.run(shutdown, |shard| worker.work(shard)).await;
+        let result = tokio::select! {
+            result = shards.run(stop.notified(), |shard| worker.work(shard)) => result,
+            never = listen => never,
+        };
         // This leaves the queue, and releases what a cancelled acquire has won.
         session.clone().close().await;
         result?;
@@ -95,6 +117,8 @@ struct Worker<'a> {
     strays: RefCell<Tree>,
     /// Who has had the SIGTERM for a command. At a shutdown, a service manager may have sent one.
     recipients: Cell<Recipients>,
+    /// Whether a second signal has come during the shutdown.
+    must_kill: Cell<bool>,
 }
 
 impl Worker<'_> {
@@ -212,6 +236,9 @@ impl ShardCommand<'_> {
                 },
                 _ = poll.tick() => {
                     let _ = reap_children();
+                    if self.worker.must_kill.get() {
+                        self.guardian.send(&Order::Kill);
+                    }
                     // A guardian that is ending its tree keeps the deadline that it had then.
                     if end.is_none() {
                         self.send_belief();

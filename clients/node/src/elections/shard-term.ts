@@ -36,22 +36,29 @@ export class ShardTerm extends Term {
    * After a loss, a worker can get the slot again while the old work still runs. The new work waits
    * for those `earlier` terms.
    */
-  async serve(work: ShardWork, earlier: ShardTerm[]): Promise<void> {
+  async serve(work: ShardWork, earlier: ShardTerm[], shutdown: AbortSignal): Promise<void> {
     using running = this.#running;
     using listener = onAbort(this.lease.signal, () => void this.#warnIfSlow(running));
     for (const lost of earlier.splice(0)) {
       // The new grant may be the first sign of the loss.
       lost.keeper.notify({ code: "lost", message: "the grant has ended" });
-      using waiting = new Scope(lost.#running, this.lease.signal);
-      await sleepUntil(Infinity, waiting);
+      await sleepUntil(Infinity, lost.#running);
     }
-    await this.run(() => this.#repeat(work), { watches: false });
+    const { outcome } = await this.run(() => this.#repeat(work), { watches: false });
+    if (outcome === "cancelled") return;
+    // A waiter gets the slot again at once. Its term waits for this one, so the work cannot spin.
+    warn("TENURE_SHARDS", `the work of shard "${this.lease.name}" has released its lease`);
+    await sleepUntil(now() + this.#pause, shutdown);
+  }
+
+  get #pause(): number {
+    const { restartAfterMs = SHARD_RESTART_DEFAULT } = this.keeper.claimant.terms;
+    return Math.max(restartAfterMs, BACKOFF_MIN);
   }
 
   async #repeat(work: ShardWork): Promise<void> {
     const { name, signal } = this.lease;
-    const { restartAfterMs = SHARD_RESTART_DEFAULT } = this.keeper.claimant.terms;
-    const pause = Math.max(restartAfterMs, BACKOFF_MIN);
+    const pause = this.#pause;
     const again = `and starts again in ${pause} ms`;
     while (!signal.aborted) {
       let value = "";
@@ -84,8 +91,11 @@ export class ShardTerm extends Term {
   }
 
   async #recover(running: Scope): Promise<void> {
-    if (this.#value === "") return;
-    if (await sleepUntil(now() + SHARD_RECOVERY, running, { ref: false })) await this.#publish("");
+    let pause = SHARD_RECOVERY;
+    while (this.#value !== "" && (await sleepUntil(now() + pause, running, { ref: false }))) {
+      await this.#publish("");
+      pause = this.keeper.claimant.terms.ttlMs;
+    }
   }
 
   async #publish(value: string): Promise<void> {

@@ -170,7 +170,7 @@ class Worker {
     );
     this.#shards.set(keeper.grant.token, term);
     try {
-      await term.serve(this.work, earlier);
+      await term.serve(this.work, earlier, this.#open.signal);
     } finally {
       this.#shards.delete(keeper.grant.token);
       await endTerm(keeper, { successor: term.successor });

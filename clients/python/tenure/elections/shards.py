@@ -220,10 +220,21 @@ class Worker:
                 await run_term(
                     term, cancelled, lambda _: _Shard(term, self._options).run(self._work)
                 )
+            if term.guard._grant.is_given_up:
+                await self._pause_after_release(term.guard)
         finally:
             slowness.cancel()
             del self._terms[term.guard.token]
             await waiter.end_term()
+
+    # A waiter gets the slot again at once. Its term waits for this one, so the work cannot spin.
+    async def _pause_after_release(self, guard: Guard) -> None:
+        _log.warning(
+            "the work of shard %r has released its lease: leave that to `shards`", guard.name
+        )
+        with contextlib.suppress(TimeoutError):
+            async with timers.timeout(self._options.restart_after):
+                await self._stopped.wait()
 
     async def _poll(self) -> None:
         pause: float | None = None
@@ -285,14 +296,17 @@ class _Shard:
         self._value = ""
 
     async def run(self, work: Work) -> None:
-        while self._term.is_valid() and self._guard.is_held():
+        while self._is_working():
             cancel_recovery = timers.call_later(RECOVERY_SECONDS, self._publish, "")
             try:
                 pause = await self._call(work)
             finally:
                 cancel_recovery()
-            if self._term.is_valid():
+            if self._is_working():
                 await timers.sleep(pause)
+
+    def _is_working(self) -> bool:
+        return self._term.is_valid() and self._guard.is_held()
 
     # Returns the pause before the next call.
     async def _call(self, work: Work) -> float:
@@ -303,9 +317,10 @@ class _Shard:
                 raise TypeError("shards needs an async function, or tenure.in_thread(function)")
             await started
         except (Exception, asyncio.CancelledError) as error:
-            is_cancelled = isinstance(error, asyncio.CancelledError) and scope.is_ending()
-            if is_cancelled or not self._term.is_valid():
+            if not self._term.is_valid():
                 raise
+            while scope.is_ending():  # The program has cancelled this task, as a watchdog may.
+                scope.task.uncancel()
             message = "the work of shard %r has failed with %r: starting it again in %g s"
             _log.error(message, self._guard.name, error, pause, exc_info=error)
             self._publish(FAILURE_PREFIX + _type_of(error))
@@ -313,7 +328,7 @@ class _Shard:
         self._publish("")
         if self._options.every is not None:
             return self._options.every
-        if self._term.is_valid():
+        if self._is_working():
             message = "the work of shard %r has returned: starting it again in %g s"
             _log.warning(message, self._guard.name, pause)
         return pause
@@ -323,9 +338,15 @@ class _Shard:
             try:
                 await self._guard.set_value(value)
             except TenureError:
-                self._value = "unknown"  # The next call's end sends its value again.
+                if self._value == value:
+                    self._value = "unknown"
+                    timers.call_later(self._guard.ttl, repeat)
 
-        if value != self._value and self._term.is_valid():
+        def repeat() -> None:
+            if self._value == "unknown":
+                self._publish(value)
+
+        if value != self._value and self._is_working():
             self._value = value
             self._guard._channel.spawn(send())
 

@@ -101,6 +101,10 @@ impl ActivityReport {
         let pool_of = |it: &TroubledShards| (it.namespace.clone(), it.name.clone());
         self.troubled_shards = merge_by(pools, pool_of, |own, other| {
             own.last_poll_ms = own.last_poll_ms.max(other.last_poll_ms);
+            if own.other_slots.is_none() && other.other_slots.is_some() {
+                own.slots = other.slots;
+                own.other_slots = other.other_slots;
+            }
             own.stuck_holder = own.stuck_holder.take().or(other.stuck_holder);
         });
         self

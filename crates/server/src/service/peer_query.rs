@@ -48,7 +48,7 @@ pub(crate) enum PeerQuery {
     /// The response is the result of [`super::Service::local_activity`].
     Activity(Viewer),
     /// The response is the result of [`super::Service::local_shards`].
-    Shards(GetShards),
+    Shards { request: GetShards, may_work: bool },
 }
 
 /// A list of queues, limited to the leases that its caller may see.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use api::calls::SHARD_FAILURE_PREFIX;
-use lease::Key;
+use lease::{Key, Namespace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -19,9 +19,9 @@ const POOLS_MAX: usize = 10_000;
 const CHECKED_SLOTS_MAX: u32 = 32_768;
 /// The polls of a large fleet share a plan for this long.
 const PLAN_SHARED_MS: u64 = 50;
-/// A holder without a waiter is named after this time. Before that, it is probably stopping or dead.
+/// A holder that should give up a slot is named after this time. Before that, it is slow or dead.
 const STUCK_AFTER_MS: u64 = 60_000;
-/// A member aims at one poll in this time.
+/// The leader aims at one poll in this time, for each namespace.
 const POLL_SPACING_MS: u64 = 2;
 /// The longest time between a worker's polls.
 const POLL_MAX_MS: u64 = 10_000;
@@ -42,9 +42,12 @@ pub struct TroubledShards {
     /// The lowest of those.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_failing: Option<FailingShard>,
-    /// A holder that has had shards for a minute without waiting for more. It stops all moves.
+    /// A holder that has not given up a shard for a minute, although the shard should move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck_holder: Option<String>,
+    /// Another worker's count. The two can then process the same key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_slots: Option<u32>,
     /// When a worker last polled.
     pub last_poll_ms: u64,
 }
@@ -60,13 +63,30 @@ pub struct FailingShard {
     pub error: String,
 }
 
+/// A holder without a waiter, or else the oldest grant that should move.
+#[derive(Debug, PartialEq, Eq)]
+struct Obstacle {
+    holder: String,
+    token: Option<u64>,
+}
+
+impl Obstacle {
+    fn of(plan: &Plan) -> Option<Obstacle> {
+        if let Some(holder) = plan.absent_holder.clone() {
+            return Some(Obstacle { holder, token: None });
+        }
+        let oldest = plan.moves.iter().min_by_key(|it| it.token)?;
+        Some(Obstacle { holder: oldest.from.clone(), token: Some(oldest.token) })
+    }
+}
+
 #[derive(Debug, Default)]
 struct Pool {
     summary: TroubledShards,
     /// The latest plan and its time. Only the leader makes plans.
     plan: Option<(Arc<Plan>, u64)>,
-    /// The absent holder of all plans since that time.
-    absent: Option<(String, u64)>,
+    /// What all plans since that time have waited for.
+    obstacle: Option<(Obstacle, u64)>,
     checked_ms: u64,
     /// The free slots at that check. A slot is often free for a moment, so it counts at the next.
     free: u32,
@@ -76,7 +96,7 @@ struct Pool {
 pub(crate) struct Pools {
     pools: Mutex<BTreeMap<Key, Pool>>,
     /// When the polls so far would end, if they had come at the intended rate.
-    booked_until_ms: Mutex<u64>,
+    booked_until_ms: Mutex<BTreeMap<Namespace, u64>>,
 }
 
 impl Pools {
@@ -111,26 +131,30 @@ impl Pools {
         let mut pools = locked(&self.pools);
         let Some(pool) = pools.get_mut(key) else { return };
         pool.plan = Some((Arc::clone(plan), now_ms));
-        if pool.absent.as_ref().map(|(holder, _)| holder) != plan.absent_holder.as_ref() {
-            pool.absent = plan.absent_holder.clone().map(|holder| (holder, now_ms));
+        let obstacle = Obstacle::of(plan);
+        if pool.obstacle.as_ref().map(|(known, _)| known) != obstacle.as_ref() {
+            pool.obstacle = obstacle.map(|obstacle| (obstacle, now_ms));
         }
-        let stuck = pool.absent.clone().filter(|(_, since_ms)| now_ms >= since_ms + STUCK_AFTER_MS);
-        pool.summary.stuck_holder = stuck.map(|(holder, _)| holder);
+        let stuck = pool.obstacle.as_ref().filter(|(_, since_ms)| now_ms >= since_ms + STUCK_AFTER_MS);
+        pool.summary.stuck_holder = stuck.map(|(obstacle, _)| obstacle.holder.clone());
+        pool.summary.other_slots = plan.other_size;
     }
 
     pub(crate) fn stuck_holder(&self, key: &Key) -> Option<String> {
         locked(&self.pools).get(key)?.summary.stuck_holder.clone()
     }
 
-    /// Counts a poll, and returns the shortest time until the next. It rises at a busy member.
-    pub(crate) fn pace(&self, now_ms: u64) -> u64 {
-        let mut until_ms = locked(&self.booked_until_ms);
+    /// Counts a poll, and returns the shortest time until the next. It rises with their rate.
+    pub(crate) fn pace(&self, namespace: &Namespace, now_ms: u64) -> u64 {
+        let mut booked = locked(&self.booked_until_ms);
+        let until_ms = booked.entry(namespace.clone()).or_default();
         *until_ms = (now_ms.max(*until_ms) + POLL_SPACING_MS).min(now_ms + POLL_MAX_MS);
         *until_ms - now_ms
     }
 
     /// Examines the pools whose last check is oldest. `read` runs without a lock.
     pub(crate) fn run_upkeep(&self, now_ms: u64, read: impl Fn(&Key, u32) -> Vec<Slot>) {
+        locked(&self.booked_until_ms).retain(|_, until_ms| *until_ms > now_ms);
         let mut pools = locked(&self.pools);
         pools.retain(|_, pool| now_ms.abs_diff(pool.summary.last_poll_ms) < REMEMBER_MS);
         let mut due: Vec<_> =
@@ -154,7 +178,10 @@ impl Pools {
     pub(crate) fn troubled(&self) -> Vec<TroubledShards> {
         let pools = locked(&self.pools);
         let summaries = pools.values().map(|pool| &pool.summary);
-        summaries.filter(|it| it.unowned + it.failing > 0 || it.stuck_holder.is_some()).cloned().collect()
+        summaries
+            .filter(|it| it.unowned + it.failing > 0 || it.stuck_holder.is_some() || it.other_slots.is_some())
+            .cloned()
+            .collect()
     }
 }
 
@@ -173,7 +200,8 @@ impl Pool {
         self.checked_ms = now_ms;
         // This member has stopped leading, or the workers have gone.
         if self.plan.take_if(|(_, at_ms)| now_ms.abs_diff(*at_ms) > 2 * POLL_MAX_MS).is_some() {
-            self.absent = None;
+            self.obstacle = None;
+            self.summary.other_slots = None;
             self.summary.stuck_holder = None;
         }
     }

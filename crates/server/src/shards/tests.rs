@@ -59,7 +59,7 @@ fn nothing_moves_beside_a_free_slot_an_absent_holder_or_another_size() {
     let mut pool = uneven();
     pool.waiters.push(waiter("c", 1_000, 16));
     let plan = Plan::new(&pool);
-    assert_eq!((plan.moves.len(), plan.other_size), (0, Some(("c".to_owned(), 16))));
+    assert_eq!((plan.moves.len(), plan.other_size), (0, Some(16)));
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn failing_shards_are_counted_by_their_values() {
 }
 
 #[test]
-fn absent_holder_is_named_after_a_minute() {
+fn holder_that_keeps_a_slot_is_named_after_a_minute() {
     let pools = Pools::default();
     pools.remember(&key(), 8, 0);
     let stuck_at = |(holder, now_ms)| {
@@ -168,13 +168,17 @@ fn absent_holder_is_named_after_a_minute() {
         pools.record_plan(&key(), &Arc::new(Plan::new(&pool)), now_ms);
         pools.stuck_holder(&key()).is_some()
     };
-    let plans = [("x", 0), ("y", 30_000), ("y", 89_999), ("y", 90_000), ("a", 91_000)];
-    assert_eq!(plans.map(stuck_at), [false, false, false, true, false]);
+    let plans = [("x", 0), ("y", 30_000), ("y", 89_999), ("y", 90_000), ("a", 91_000), ("a", 151_000)];
+    assert_eq!(plans.map(stuck_at), [false, false, false, true, false, true]);
 }
 
 #[test]
-fn busy_member_slows_the_polls() {
+fn many_polls_slow_only_their_namespace() {
     let pools = Pools::default();
-    let paces: Vec<_> = (0..10_000).map(|_| pools.pace(0)).collect();
-    assert_eq!([paces[0], paces[999], paces[9_999], pools.pace(20_000)], [2, 2_000, 10_000, 2]);
+    let paces: Vec<_> = (0..10_000).map(|_| pools.pace(&key().namespace, 0)).collect();
+    assert_eq!(pools.pace(&Namespace::parse("other").unwrap(), 0), 2);
+    assert_eq!(
+        [paces[0], paces[999], paces[9_999], pools.pace(&key().namespace, 20_000)],
+        [2, 2_000, 10_000, 2]
+    );
 }

@@ -111,7 +111,9 @@ pub(crate) async fn answer_queries(
                 serde_json::to_vec(&protocols.juju.as_ref().map(|it| it.listeners()))
             }
             Ok(PeerQuery::Activity(viewer)) => serde_json::to_vec(&protocols.service.local_activity(&viewer)),
-            Ok(PeerQuery::Shards(request)) => serde_json::to_vec(&protocols.service.local_shards(&request)),
+            Ok(PeerQuery::Shards { request, may_work }) => {
+                serde_json::to_vec(&protocols.service.local_shards(&request, may_work))
+            }
             Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.monitor.local_samples()),
             Ok(PeerQuery::TokenUsage) => {
                 serde_json::to_vec(&protocols.service.access_control.token_usage.report())

@@ -7,7 +7,7 @@ use api::wire::Problem;
 use lease::{Holder, Key};
 
 use super::queues::no_leader;
-use crate::identity::{Caller, Operation, Scope};
+use crate::identity::{Caller, Operation, Scope, authorize};
 use crate::os::clock::wall_millis;
 use crate::service::peer_query::PeerQuery;
 use crate::service::{Service, parse};
@@ -25,9 +25,12 @@ impl Service {
         let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
         let _permit = self.permit(caller, Operation::Get, scope)?;
         let (key, _) = validate(&request)?;
-        let query = PeerQuery::Shards(request.clone());
+        let holder = Some(request.holder.as_str());
+        let own = Scope::Lease { namespace: &request.namespace, name: &request.name, holder };
+        let may_work = authorize(&caller.principal, Operation::Claim, own).is_ok();
+        let query = PeerQuery::Shards { request: request.clone(), may_work };
         let (advice, is_worker) =
-            self.at_leader(&self.peers.shard_polls, &query, || self.local_shards(&request)).await?;
+            self.at_leader(&self.peers.shard_polls, &query, || self.local_shards(&request, may_work)).await?;
         if is_worker {
             self.shards.remember(&key, request.slots, wall_millis());
         }
@@ -36,8 +39,13 @@ impl Service {
 
     /// [`Service::shards`], if this member leads. The caller must have been authorized.
     ///
-    /// Also returns whether the holder waits in the pool. A mere reader must not cause an alert.
-    pub(crate) fn local_shards(&self, request: &GetShards) -> Result<(ShardAdvice, bool), Problem> {
+    /// Also returns whether the caller is a worker: it `may_work` as this holder, which waits in the
+    /// pool. A mere reader must not cause an alert, or slow the workers' polls.
+    pub(crate) fn local_shards(
+        &self,
+        request: &GetShards,
+        may_work: bool,
+    ) -> Result<(ShardAdvice, bool), Problem> {
         let (key, holder) = validate(request)?;
         if !self.status().leads {
             return Err(no_leader());
@@ -45,7 +53,7 @@ impl Service {
         let now_ms = wall_millis();
         let recent = self.shards.recent_plan(&key, request.slots, now_ms);
         let plan = recent.clone().unwrap_or_else(|| Arc::new(Plan::new(&self.snapshot(&key, request.slots))));
-        let is_worker = plan.shares.contains_key(holder.as_str());
+        let is_worker = may_work && plan.shares.contains_key(holder.as_str());
         if is_worker {
             self.shards.remember(&key, request.slots, now_ms);
         }
@@ -63,7 +71,8 @@ impl Service {
             advice.moves.push(advised);
         }
         let interval_ms = if plan.is_changing { CHANGING_MS } else { RESTING_MS };
-        advice.wait_ms = interval_ms.max(self.shards.pace(now_ms));
+        advice.wait_ms =
+            if is_worker { interval_ms.max(self.shards.pace(&key.namespace, now_ms)) } else { interval_ms };
         advice.warnings = self.warnings(&key, &plan);
         Ok((advice, is_worker))
     }
@@ -100,17 +109,17 @@ impl Service {
 
     fn warnings(&self, pool: &Key, plan: &Plan) -> Vec<String> {
         let name = pool.name.as_str();
-        let size = plan.other_size.iter().map(|(_, slots)| {
+        let size = plan.other_size.iter().map(|slots| {
             format!(
-                "{name:?} has {} shards here, and {slots} at another worker, so the two map keys to different \
-                 shards, and nothing is balanced: give all workers the same count",
+                "{name:?} has {} shards here, and {slots} at another worker, so the two can process the same \
+                 key, and nothing is balanced: give all workers the same count",
                 plan.slots
             )
         });
         let stuck = self.shards.stuck_holder(pool).map(|holder| {
             format!(
-                "the shards of {name:?} are not balanced, because {holder:?} holds some and no longer waits \
-                 for others: end that process, or revoke its shards"
+                "the shards of {name:?} are not balanced, because {holder:?} has not given up a shard \
+                 for a minute: end that process, or revoke its shards"
             )
         });
         size.chain(stuck).collect()
