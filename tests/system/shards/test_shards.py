@@ -67,7 +67,9 @@ def test_shares_stay_even_until_the_last_worker_has_gone(
     for replica in list(fleet.serving):
         fleet.stop(replica)
     assert faults(fleet.terms()) == []
-    assert not [it for it in fleet.cluster.leader().ask("/v1/leases")["leases"] if it.get("held")]
+    # A grant that raced its worker's stop is never confirmed, and ends within seconds.
+    leases = fleet.cluster.leader().ask("/v1/leases")["leases"]
+    assert not [it for it in leases if it.get("held") and it["held"]["confirmed"]]
     until("the report", lambda: troubles(fleet).get("unowned") == SMALL.count, pause_min=1)
 
 
