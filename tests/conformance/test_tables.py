@@ -8,7 +8,7 @@ from rig import ROOT
 from .capabilities.names import CONTRACT, LACKING, SOURCES, Table, gaps, read_table
 from .capabilities.trial import TESTS
 
-KITS = ROOT / "docs/guide/testing-programs.md"
+KITS = ROOT / "docs/reference/test-kits.md"
 #: The type at the start of a call's name.
 TYPE = re.compile(r"^\w+")
 
