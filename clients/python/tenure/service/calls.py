@@ -57,7 +57,7 @@ def closing_connections() -> Iterator[None]:
             database.connections.close_all()
 
 
-# Django does this only around requests. Without it, a broken connection would stay for ever.
+# Django closes broken connections only around requests, so leaders and jobs must do it here.
 def _recycle_connections() -> None:
     if database := django_database():
         database.close_old_connections()

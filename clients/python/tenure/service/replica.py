@@ -56,7 +56,7 @@ class Replica:
         return self._stopping_since is not None
 
     def start(self, worker: Worker | None, loop: asyncio.AbstractEventLoop | None) -> None:
-        """Prepares `add`. With gunicorn's worker, the work ends as soon as that is told to stop."""
+        """Call this before `add`. The work ends when gunicorn tells `worker` to stop."""
         recycling = None if worker is None else Recycling(worker)
         self._context = Context(self.session, Loop(loop), recycling)
         if worker is not None:

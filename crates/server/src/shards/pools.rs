@@ -13,7 +13,7 @@ use super::plan::{Plan, Slot};
 
 /// A pool is forgotten after this time without a poll.
 const REMEMBER_MS: u64 = 24 * 3_600_000;
-/// The most pools. A new one replaces the one that has had no poll for longest.
+/// The maximum number of pools. A new pool evicts the least recently polled one.
 const POOLS_MAX: usize = 10_000;
 /// The most slots that one upkeep examines.
 const CHECKED_SLOTS_MAX: u32 = 32_768;
