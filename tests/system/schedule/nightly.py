@@ -66,9 +66,15 @@ class Nightly:
     def starts(self) -> list[float]:
         return [float(line) for line in self.lines("starts")]
 
-    def record(self, name: str = NAME) -> Json:
+    def _records(self) -> list[Json]:
         jobs: list[Json] = self._member.ask(f"/v1/jobs/records?namespace={self.namespace}")["jobs"]
-        return next(job for job in jobs if job["name"] == name)
+        return jobs
+
+    def names(self) -> list[str]:
+        return [job["name"] for job in self._records()]
+
+    def record(self, name: str = NAME) -> Json:
+        return next(job for job in self._records() if job["name"] == name)
 
     def states(self, name: str = NAME) -> list[str]:
         return [attempt["state"] for attempt in reversed(self.record(name)["attempts"])]

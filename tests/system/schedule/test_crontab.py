@@ -105,6 +105,30 @@ def test_lines_share_a_lock_without_a_warning(cluster: Tenure) -> None:
 
 
 @overlap()
+def test_refused_reload_is_a_failed_job_until_the_file_is_loaded(cluster: Tenure) -> None:
+    with crontabs(cluster) as fleet:
+        good = fleet.due("job", "true")
+        machine = fleet.start(good)
+        fleet.await_states("job", "succeeded")
+        assert "job/crontab" not in fleet.job.names()
+
+        def refuse(*states: str) -> None:
+            fleet.edit(machine, good + "@daily true\n", "stays in force")
+            until("the job", lambda: "job/crontab" in fleet.job.names())
+            fleet.await_states("job/crontab", *states)
+
+        refuse("failed")
+        [reason] = fleet.job.record("job/crontab")["reasons"].values()
+        assert "line 3: it has no name" in reason
+        fleet.edit(machine, good)
+        fleet.await_states("job/crontab", "failed", "succeeded")
+        refuse("failed", "succeeded", "failed")
+        assert machine.stop() == 0
+        fleet.start(good)
+        fleet.await_states("job/crontab", "failed", "succeeded", "failed", "succeeded")
+
+
+@overlap()
 def test_idle_lines_share_one_connection_and_have_no_process(cluster: Tenure) -> None:
     with crontabs(cluster) as fleet:
         machine = fleet.start("".join(line(f"job{n}", IDLE, "true") for n in range(200)))
@@ -196,6 +220,16 @@ def test_wrapper_that_this_machine_lacks_is_no_user(stack: contextlib.ExitStack)
     file = new_folder(stack) / "crontab"
     file.write_text("PATH=/nowhere\n" + line("rotate", "@daily", "sudo /usr/sbin/logrotate"))
     assert run_tenure("crontab", file, "--zone=UTC", "--check").startswith("rotate\t3\t")
+
+
+@pytest.mark.parametrize(
+    ("command", "warns"), [("cd /; /usr/bin/flock -n /run/a dump", True), ("flocks.sh", False)]
+)
+def test_flock_causes_a_warning(stack: contextlib.ExitStack, command: str, warns: bool) -> None:
+    file = new_folder(stack) / "crontab"
+    file.write_text(line("dump", "@daily", command))
+    result = attempt_tenure("crontab", file, "--zone=UTC", "--check")
+    assert (result.returncode, "flock locks only one machine" in result.stderr) == (0, warns)
 
 
 def test_names_are_added_to_one_users_lines(stack: contextlib.ExitStack) -> None:

@@ -111,9 +111,17 @@ pub(super) fn refuse(args: &Crontab, mut faults: Vec<Fault>) -> Result<(), Failu
     if faults.is_empty() { Ok(()) } else { Err(Failure::usage(message)) }
 }
 
-/// What cron would do differently with this line.
+/// What cron on one machine would do differently with this line.
 fn notices(line: &Line) -> Vec<String> {
     let mut notices = Vec::new();
+    let mut words = line.job.command.split(|it: char| it.is_whitespace() || "/;&|(".contains(it));
+    if words.any(|word| word == "flock") {
+        notices.push(
+            "warning: flock locks only one machine. A line never overlaps itself. If several lines share a \
+             lock file, give them one lease instead, as in `tenure run cron/database -- COMMAND`"
+                .to_owned(),
+        );
+    }
     for (name, _) in line.job.variables.iter().filter(|(_, value)| !value.is_empty()) {
         match name.as_str() {
             "MAILTO" => notices.push(

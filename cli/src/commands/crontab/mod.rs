@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!   FILE ─▶ file ─▶ a Line for each job ─▶ scheduler ─▶ a task for each line ─▶ child
-//!            │                              reloads      polls its plan          `tenure run`
-//!            └ options, users
+//!            │                              │            polls its plan          `tenure run`
+//!            └ options, users               └ reloads
 //! ```
 //!
 //! This process only polls the plans, on one session. A run owns its whole process, and kills all its
@@ -14,6 +14,7 @@ mod child;
 mod file;
 mod line;
 mod options;
+mod reloads;
 mod scheduler;
 mod users;
 

@@ -14,11 +14,12 @@ use nix::sys::signal::Signal;
 use server::shell_quoted;
 use tenure_client::{Error, Session};
 use tokio::sync::watch;
-use tokio::task::{JoinSet, LocalSet};
+use tokio::task::{JoinSet, LocalSet, spawn_local};
 use tokio::time::{Instant, sleep};
 
 use super::args::Crontab;
 use super::line::Line;
+use super::reloads::Reloads;
 use super::{child, file};
 use crate::commands::run::{Offer, Signals};
 use crate::connect::{NamespaceArgs, runtime};
@@ -42,17 +43,22 @@ struct Scheduler<'a> {
     tasks: JoinSet<Result<(), Failure>>,
     /// The last signal that has asked this process to end.
     signal: watch::Sender<Option<Signal>>,
+    /// Why the latest content of the file is not in force.
+    refusal: watch::Sender<Option<String>>,
 }
 
 /// Runs `lines`, which come from `bytes`, until a signal arrives and the running jobs have ended.
 pub(super) fn run(args: &Crontab, mut bytes: Vec<u8>, lines: Vec<Line>) -> Result<Exit, Failure> {
     let mut signals =
         Signals::block().map_err(|error| Failure::unavailable(format!("cannot handle signals: {error}")))?;
+    let first_line = lines[0].name.clone();
     LocalSet::new().block_on(&runtime()?, async {
         let mut scheduler = tokio::select! {
             scheduler = Scheduler::start(args, &mut bytes, lines) => scheduler?,
             _ = signals.interruption() => return Ok(Exit::Done),
         };
+        let reloads = Reloads::new(scheduler.session.clone(), args.cluster.clone(), &first_line);
+        spawn_local(reloads.follow(scheduler.refusal.subscribe()));
         let (signal, result) = tokio::select! {
             failure = scheduler.follow_file(bytes) => (Signal::SIGTERM, Err(failure)),
             received = signals.interruption() => (received.signal, Ok(Exit::Done)),
@@ -109,8 +115,9 @@ impl<'a> Scheduler<'a> {
             *bytes = current;
         }
         let signal = watch::Sender::new(None);
+        let refusal = watch::Sender::new(None);
         let mut scheduler =
-            Scheduler { args, session, lines: BTreeMap::new(), tasks: JoinSet::new(), signal };
+            Scheduler { args, session, lines: BTreeMap::new(), tasks: JoinSet::new(), signal, refusal };
         scheduler.apply(lines).await?;
         Ok(scheduler)
     }
@@ -133,10 +140,14 @@ impl<'a> Scheduler<'a> {
             let is_retry = refusal.as_ref().is_some_and(|(_, at)| at.elapsed() >= REFUSAL_PAUSE);
             if current == previous && (is_new || is_retry) {
                 handled = current.clone();
-                let cause = self.reload(&current).await.err().map(|failure| failure.to_string());
+                let failure = self.reload(&current).await.err();
+                let cause = failure.as_ref().map(Failure::to_string);
                 let known = refusal.map(|(cause, _)| cause).filter(|_| !is_new);
                 if let Some(cause) = cause.as_ref().filter(|_| cause != known) {
                     say(format!("{cause}\nthe previous version of the file stays in force"));
+                }
+                if is_new || cause != known {
+                    self.refusal.send_replace(failure.map(|failure| failure.message));
                 }
                 refusal = cause.map(|cause| (cause, Instant::now()));
             }
