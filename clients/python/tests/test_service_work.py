@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 from zoneinfo import ZoneInfo
 
 from server import run_program
@@ -59,6 +60,22 @@ class Leaders(ServiceTest):
         first.stop()
         until("the other replica", lambda: calls[-1][0] is not first)
         self.assertEqual(self.ends("a"), ["released"])
+
+    def test_call_that_hangs_is_logged_and_shows_in_the_value(self):
+        def value():
+            lease = self.server.ask(f"/v1/leases/default/{self.lease('a')}")
+            return lease.get("held", {}).get("value")
+
+        self.enterContext(mock.patch("tenure.service.tasks.SLOW_CALL_SECONDS", 0.5))
+        service, may_end = self.new_service(), threading.Event()
+        service.leader("a", every=0.01)(lambda _: wait_for(may_end))
+        with self.assertLogs("tenure", "WARNING") as log:
+            service.start()
+            self.assertEqual(until("the value", value), "one call has run for over 0.5 s")
+        self.assertIn("one call has run for over 0.5 s", log.output[0])
+        may_end.set()
+        until("the value to go", lambda: not value())
+        self.assertEqual(self.ends("a"), [])
 
     def test_every_end_of_a_call_leads_to_a_new_term(self):
         async def exits():

@@ -10,6 +10,8 @@ from typing import Any
 
 from ..elections.shards import Options
 from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN
+from ..outcome import TenureError
+from ..runtime import native
 from ..sync import Guard, Session, shards, shutdown
 from .calls import Work, call, closing_connections
 from .coroutines import Loop
@@ -17,6 +19,9 @@ from .hosts import Recycling
 from .spans import span
 
 _log = logging.getLogger("tenure")
+
+#: A leader's call with `every` is reported after this many seconds, or after `every` if that is longer.
+SLOW_CALL_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
@@ -112,11 +117,13 @@ class Leader(Task):
         super().__init__(name, work, context, 0 if every is None else CLOSE_SECONDS)
         self._every, self._stop_margin, self._restart_after = every, stop_margin, restart_after
         self._election = context.session.election(name, ttl=ttl, value=value)
-        self._is_in_call = False
+        self._value = value
+        #: When the running call began, on `native.monotonic()`.
+        self._call_began: float | None = None
 
     def stop(self, waited: float) -> None:
         super().stop(waited)
-        if not self._is_in_call or waited >= self.finish_within:
+        if self._call_began is None or waited >= self.finish_within:
             self._election.stop()
 
     def _serve(self) -> None:
@@ -130,6 +137,11 @@ class Leader(Task):
             time.sleep(RESTART_SECONDS_MIN)  # The work has released or transferred its lease.
 
     def _work_under(self, guard: Guard) -> None:
+        if self._every is not None:
+            arguments = (guard, max(self._every, SLOW_CALL_SECONDS))
+            threading.Thread(
+                target=self._report_slow_calls, args=arguments, name="tenure", daemon=True
+            ).start()
         self._call_once(guard)
         while not self._is_stopping and guard.is_held() and guard.ending is None:
             if self._every is None:
@@ -143,11 +155,26 @@ class Leader(Task):
     def _call_once(self, guard: Guard) -> None:
         try:
             # In this order, `stop` either sees the call, or prevents it.
-            self._is_in_call = True
+            self._call_began = native.monotonic()
             if not self._is_stopping:
                 call(self._work, guard, self._context.loop)
         finally:
-            self._is_in_call = False
+            self._call_began = None
+
+    # The lease is extended while a call hangs, so the leader would look healthy.
+    def _report_slow_calls(self, guard: Guard, limit: float) -> None:
+        problem = f"one call has run for over {limit:g} s"
+        is_reported = False
+        while guard in self.guards:
+            began = self._call_began
+            is_slow = began is not None and native.monotonic() - began > limit
+            if is_slow and not is_reported:
+                _log.warning("leader %r: %s; give its blocking calls a timeout", self.name, problem)
+            if is_slow != is_reported and self._value is None and guard.is_held():
+                with contextlib.suppress(TenureError):
+                    guard.set_value(problem if is_slow else "")
+            is_reported = is_slow
+            time.sleep(SLOW_CALL_SECONDS / 10)
 
 
 class Job(Task):
