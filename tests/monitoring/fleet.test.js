@@ -120,6 +120,9 @@ describe("a realistic fleet", () => {
   it("shows runs and waits that timed out, and many problems of one kind hide no other", async () => {
     const member = await startDevMember();
     for (const name of numbered("hung-", 5)) await runDaily(member, name, ["timed_out"]);
+    const hung = await member.claim("late", "bob");
+    const start = { occurrence: "v1", started_at_ms: Date.now() };
+    await member.call("/v1/report", { name: "late", token: hung.token, ...start });
     const { token } = await member.claim("late/for/v2", "alice");
     const attempt = { occurrence: "v2", started_at_ms: Date.now(), ran_ms: 0 };
     await member.call("/v1/report", { name: "late", token, ...attempt, outcome: "wait_timed_out" });
@@ -128,7 +131,8 @@ describe("a realistic fleet", () => {
     await click(page, "Show 2 more");
     await shows(problems(page).getByRole("link"), [...numbered("hung-", 5), "late"]);
     await follow(page, "late");
-    await shows(column(card(page, "Occurrences"), "Outcome"), ["wait timed out"]);
+    await shows(column(card(page, "Occurrences"), "Outcome"), ["wait timed out", "running"]);
+    await shows(card(page, "Job"), /bob has run this job since .* Later runs cannot start/);
     await shows(fact(page, "Last success"), ["never"]);
   });
 });

@@ -21,9 +21,11 @@ describe("after an incident, the dashboard shows", () => {
     await shows(attention, /payroll in prodrefused.*wages\/leader/);
     await shows(attention, /mail in prodrefusedtoken \w+ was revoked/);
     await shows(attention, /reports\/dump.*<i>disk full/);
+    await shows(attention, /schedule refusedthe cron expression "0 25 \* \* \*"/);
     await assertAccessible(page);
     await follow(attention, "billing/leader");
     await shows(column(card(page, "History"), "Held"), /^(\d.* m?s\n?){4}$/);
+    await shows(attention, /^Needs attentionbilling\/leader in prodleaders keep stopping[^/]*$/);
   });
 
   it("shards that fail or lack a worker, and each worker's share", async () => {
@@ -36,7 +38,10 @@ describe("after an incident, the dashboard shows", () => {
     );
     await follow(attention, "billing/outbox");
     await shows(column(card(page, "Workers"), "Shards"), ["2"]);
+    await shows(attention, /^Needs attentionbilling\/outbox in prodshards without a worker[^/]*$/);
     await assertAccessible(page);
+    const billing = await open(member, "application?namespace=prod&name=billing");
+    await shows(card(billing, "Needs attention"), /billing\/outbox in prodshards without a worker/);
   });
 
   it("why a request was slow, and who held its lock", async () => {

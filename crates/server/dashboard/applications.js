@@ -63,6 +63,19 @@ function deniedItem(application, now) {
 }
 
 /**
+ * @param {Application} application
+ * @param {number} now
+ */
+function scheduleItems(application, now) {
+  if (!application.refused_schedule) return [];
+  const { message, at_ms } = application.refused_schedule;
+  const status = badge("bad", "schedule refused");
+  const title = html("div", { class: "title" }, applicationLink(application), status);
+  const details = note(userText(message), ` · ${duration(Math.max(0, now - at_ms))} ago`);
+  return [html("li", { "data-key": `schedule ${keyOf(application)}` }, title, details)];
+}
+
+/**
  * @param {UnstableElection} election
  * @param {number} now
  */
@@ -77,15 +90,30 @@ function unstableItem({ terms, since_ms, last_term: last }, now) {
 }
 
 /**
- * The items for the unstable elections, the troubled shards, and the refused applications.
+ * The items for unstable elections, troubled shards, and refused applications and schedules.
  * @param {Activity} activity
  */
 export function problemItems({ unstable_elections, troubled_shards, applications, now_ms: now }) {
   return [
     unstable_elections.map((election) => unstableItem(election, now)),
-    troubled_shards.map((pool) => troubledItem(pool, now)),
+    [...troubled_shards].sort((a, b) => b.unowned - a.unowned).map((it) => troubledItem(it, now)),
     applications.filter(isDenied).map((application) => deniedItem(application, now)),
+    applications.flatMap((application) => scheduleItems(application, now)),
   ];
+}
+
+/**
+ * The problems of one election or pool.
+ * @param {Activity} activity
+ * @param {string} name
+ */
+export function leaseProblems(activity, name) {
+  return problemItems({
+    ...activity,
+    unstable_elections: activity.unstable_elections.filter((it) => it.last_term.name === name),
+    troubled_shards: activity.troubled_shards.filter((it) => it.name === name),
+    applications: [],
+  }).flat();
 }
 
 /** @param {Activity} activity */

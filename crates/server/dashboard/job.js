@@ -78,6 +78,15 @@ function attemptsBanner({ cause, delayed_until_ms: until }) {
 }
 
 /** @param {Job} job */
+function blockedBanner({ attempts }) {
+  const running = attempts.find(({ state }) => state === "running");
+  if (!running || attempts[0].state !== "wait_timed_out") return undefined;
+  const since = dateAndTime(running.started_at_ms);
+  const advice = "Later runs cannot start. Stop it, and give the job a time limit.";
+  return banner("bad", userText(running.holder), ` has run this job since ${since}. ${advice}`);
+}
+
+/** @param {Job} job */
 function droppedRequestsCard({ dropped_requests: requests = [] }) {
   const rows = table(requests, ({ key, at_ms }) => `${key} ${at_ms}`, [
     { title: "Occurrence", phone: "lead", cell: ({ key }) => userText(key) },
@@ -179,8 +188,9 @@ export function jobCards(job, now, offer) {
     "Next run": !runs.isPaused(job) && job.schedule && dateAndTime(job.schedule.next_at_ms),
     Namespace: job.namespace !== "default" && userText(job.namespace),
   });
+  const banners = [pauseBanner(job), attemptsBanner(job), blockedBanner(job)];
   return [
-    card("Job", pauseBanner(job), attemptsBanner(job), requestBanner(job, now), facts),
+    card("Job", ...banners, requestBanner(job, now), facts),
     occurrencesCard(job, now, offer),
     droppedRequestsCard(job),
     earlierAttemptsCard(job, now),

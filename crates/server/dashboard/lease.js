@@ -3,8 +3,10 @@
 
 /** @import { Action } from "./actions.js" */
 /** @import { Child } from "./dom.js" */
-/** @import { Context, Ends, Held, JobPage, Lease, LeaseKey, Pool, Queue, View } from "./types.js" */
+/** @import { Activity, Context, Ends, Held, JobPage, Lease } from "./types.js" */
+/** @import { LeaseKey, Pool, Queue, View } from "./types.js" */
 import { confirmAction, endCooldown, pin, revoke, transfer, unpin } from "./actions.js";
+import { ACTIVITY_REST_MS, leaseProblems, problemsCard } from "./applications.js";
 import { html, render } from "./dom.js";
 import { dateAndTime, duration } from "./format.js";
 import { endSummary, historyTable } from "./history.js";
@@ -176,6 +178,7 @@ export function leaseView(context, key) {
   const { api, identity, restart } = context;
   const buttons = html("div", { class: "buttons" });
   const outcome = html("div", { role: "status" });
+  const problems = html("div", { hidden: true });
   const details = html("div", { class: "stack" }, loading());
   const mayAct = ADMIN_ROLES.includes(identity.role);
   // A unit may not list leases.
@@ -243,10 +246,25 @@ export function leaseView(context, key) {
     );
   }
 
+  /** @param {AbortSignal} signal */
+  async function refreshProblems(signal) {
+    // A unit may not read the activity.
+    if (identity.role === "unit") return;
+    /** @type {Activity | undefined} */
+    const activity = await api.getOptional("v1/activity", { namespace: key.namespace });
+    if (signal.aborted) return;
+    const items = activity ? leaseProblems(activity, key.name) : [];
+    problems.hidden = items.length === 0;
+    render(problems, problemsCard(items));
+  }
+
   const title = html("div", { class: "title" }, heading(userText(key.name)), buttons);
   return {
     title: key.name,
-    element: html("div", { class: "stack" }, title, outcome, details),
-    feeds: () => [{ refresh, watch: { ...key } }],
+    element: html("div", { class: "stack" }, title, outcome, problems, details),
+    feeds: () => [
+      { refresh, watch: { ...key } },
+      { refresh: refreshProblems, restMs: () => ACTIVITY_REST_MS },
+    ],
   };
 }

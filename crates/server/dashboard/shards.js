@@ -43,7 +43,8 @@ export function troubledItem(pool, now) {
       userText(first.holder),
     ],
     pool.other_slots && [
-      `Workers have the counts ${slots} and ${pool.other_slots}, and can process the same key`,
+      `Workers have the counts ${Math.min(slots, pool.other_slots)} and `,
+      `${Math.max(slots, pool.other_slots)}, and can process the same key`,
     ],
     stuck && [userText(stuck), " does not give up its shards: end that process"],
   ].filter((problem) => Array.isArray(problem));

@@ -277,6 +277,7 @@ export interface Application {
   name: string;
   refused: boolean;
   denial?: Refusal;
+  refused_schedule?: Refusal;
   recent_calls: number;
   busy_since_ms?: number;
   longest_wait?: Episode;

@@ -190,3 +190,26 @@ fn locks_do_not_rotate_a_revoke_out_of_the_second_audit_log() {
     until("the revoke is audited", || read("audit.jsonl.admin").matches(&id).count() == 2);
     assert!(!read("audit.jsonl.admin").contains("claim"));
 }
+
+#[test]
+fn routine_refusals_are_left_out_and_a_refused_schedule_is_kept() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    let claim =
+        json!({"namespace": "prod", "name": "billing/a", "holder": "first", "instance": "6", "seq": 1});
+    let grant = guarded.post(Some(&token), "/v1/claim", &claim).json();
+    let mut release = json!({"namespace": "prod", "name": "billing/a", "token": grant["token"]});
+    release["instance"] = "7".into();
+    assert_eq!(guarded.post(Some(&token), "/v1/release", &release).problem().1, "not_yours");
+    let release =
+        json!({"namespace": "prod", "name": "billing/a", "token": grant["token"], "cooldown_ms": 60_000});
+    assert_eq!(guarded.post(Some(&guarded.admin), "/v1/release", &release).status, 200);
+    assert_eq!(guarded.claim(&token, "prod", "billing/a", "second").problem().1, "cooldown");
+    let job =
+        json!({"namespace": "prod", "name": "billing/b", "cron": "0 25 * * *", "zone": "UTC", "now_ms": 1});
+    let (_, _, message) = guarded.post(Some(&token), "/v1/jobs/register", &job).problem();
+
+    let row = row(&guarded, &token, "billing");
+    assert_eq!(row["refusals"], json!({"bad_request": 1}));
+    assert_eq!(row["refused_schedule"]["message"], message);
+}

@@ -78,6 +78,9 @@ export async function stageIncidents(member) {
     reports("run", "reports/dump", ...night, "-c", "echo '<i>disk full' >&2; exit 3"),
   );
 
+  const job = { namespace: "prod", name: "reports/sum", cron: "0 25 * * *", zone: "UTC" };
+  await assert.rejects(member.call("/v1/jobs/register", { ...job, now_ms: Date.now() }));
+
   const mail = await application(member, "mail");
   /** @type {{tokens: {id: string, principal: string}[]}} */
   const { tokens } = await member.call("/v1/tokens");

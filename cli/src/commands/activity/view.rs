@@ -79,6 +79,14 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
     }
     warnings.extend(report.troubled_shards.iter().map(|pool| shard_warning(pool, report.now_ms)));
     for application in &report.applications {
+        if let Some(refusal) = &application.figures.refused_schedule {
+            warnings.push(format!(
+                "warning: a job of {} does not run, because its schedule was refused {}: {}",
+                named(application),
+                since(refusal.at_ms),
+                refusal.message,
+            ));
+        }
         let Some(denied_ms) = application.figures.last_denied_ms else { continue };
         let accepted_ms = application.figures.last_accepted_ms;
         // Before the alert fires, a denial matters if no accepted call has followed it.

@@ -93,6 +93,20 @@ impl Application {
         }
     }
 
+    /// Like [`Self::record_refusal`], for a schedule. Its job never runs, and gets no record that could
+    /// become overdue.
+    pub(crate) fn record_refused_schedule(
+        &self,
+        code: Code,
+        message: &str,
+        roots: Option<&[String]>,
+        now_ms: u64,
+    ) {
+        self.record_refusal(code, message, roots, now_ms);
+        let refusal = new_refusal(code, message, roots, now_ms);
+        self.edit(|figures| figures.refused_schedule = Some(refusal));
+    }
+
     /// Gives it `figures` as its row, with what an alert needs from the time without one.
     pub(super) fn take_row(&self, mut figures: Figures) {
         let mut row = locked(&self.row);

@@ -43,6 +43,9 @@ pub struct Figures {
     /// When a call on a lease or on keys was last forbidden, or its token was refused. This is kept for a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_denied_ms: Option<u64>,
+    /// The last refusal of a cron expression or a time zone. This is kept for an hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused_schedule: Option<Refusal>,
     /// The hours of the last two days in which it was active, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hours: Vec<Hour>,
@@ -161,6 +164,7 @@ impl Figures {
     pub(super) fn expire(&mut self, now_ms: u64) {
         self.hours.retain(|hour| (hour.start_ms / HOUR_MS).abs_diff(now_ms / HOUR_MS) <= HOURS_KEPT);
         self.last_denied_ms.take_if(|at_ms| at_ms.abs_diff(now_ms) > DENIAL_KEPT_MS);
+        self.refused_schedule.take_if(|refusal| refusal.at_ms.abs_diff(now_ms) > HOUR_MS);
     }
 
     /// Its last `forbidden` or `unauthenticated`, while `last_denied_ms` is set.
@@ -197,6 +201,8 @@ impl Figures {
         self.holds.merge(other.holds);
         self.last_accepted_ms = self.last_accepted_ms.max(other.last_accepted_ms);
         self.last_denied_ms = self.last_denied_ms.max(other.last_denied_ms);
+        let schedules = self.refused_schedule.take().into_iter().chain(other.refused_schedule);
+        self.refused_schedule = schedules.max_by_key(|refusal| refusal.at_ms);
         for hour in other.hours {
             let own = self.hour(hour.start_ms);
             own.calls.merge(hour.calls);

@@ -112,6 +112,19 @@ fn denial_earns_a_row_among_busy_ones_and_keeps_its_cause() {
 }
 
 #[test]
+fn refused_schedule_is_shown_for_an_hour() {
+    let (one, other) = (Activity::default(), Activity::default());
+    application(&one, "billing").record_refused_schedule(Code::BadRequest, "old", None, START_MS);
+    application(&other, "billing").record_refused_schedule(Code::BadRequest, "new", None, START_MS + 1);
+    let shown = |now_ms| billing(&[&one, &other], now_ms).figures.refused_schedule.map(|it| it.message);
+    assert_eq!(shown(START_MS + 59 * MINUTE_MS).as_deref(), Some("new"));
+    for member in [&one, &other] {
+        member.rows.run_upkeep(START_MS + 61 * MINUTE_MS);
+    }
+    assert_eq!(shown(START_MS + 61 * MINUTE_MS), None);
+}
+
+#[test]
 fn denied_applications_leave_rows_for_busy_ones() {
     let activity = Activity::default();
     for number in 0..2 * ROWS_MAX {

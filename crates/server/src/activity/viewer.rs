@@ -41,11 +41,16 @@ impl Viewer {
             && self.own.as_ref().is_none_or(|(_, own)| *own == election.application)
     }
 
+    /// A pool belongs to the application under whose name it is.
+    pub(crate) fn selects_pool(&self, namespace: &str, name: &str) -> bool {
+        self.sees_lease(namespace, name) && self.name.as_ref().is_none_or(|wanted| is_under(wanted, name))
+    }
+
     fn sees(&self, episode: &Episode) -> bool {
         self.sees_lease(&episode.namespace, &episode.name)
     }
 
-    pub(crate) fn sees_lease(&self, namespace: &str, name: &str) -> bool {
+    fn sees_lease(&self, namespace: &str, name: &str) -> bool {
         self.namespace.as_ref().is_none_or(|wanted| wanted == namespace)
             && self.roots.as_ref().is_none_or(|roots| roots.iter().any(|root| is_under(root, name)))
     }
@@ -59,6 +64,7 @@ impl Viewer {
     /// Removes everything that names a lease which the reader may not see.
     pub(super) fn restrict(&self, figures: &mut Figures) {
         figures.recent_refusals.retain(|refusal| self.may_read(refusal));
+        figures.refused_schedule.take_if(|refusal| !self.may_read(refusal));
         figures.slow_waits.retain(|wait| self.sees(wait));
         for hour in &mut figures.hours {
             hour.waits.retain(|wait| self.sees(wait));

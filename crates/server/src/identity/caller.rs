@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use api::calls::Reply;
-use api::wire::Code;
+use api::wire::{Code, Problem};
 use lease::{CredentialId, Holder, Role};
 use replica::shares::{Account, Exhausted, Resource, Slot};
 
@@ -106,11 +106,14 @@ impl Caller {
     }
 
     /// Counts an error response. The access control counts denials itself, because it knows more.
-    pub(crate) fn record_refusal(&self, code: Code, message: &str) {
-        if let Some(application) = &self.application
-            && !matches!(code, Code::Forbidden | Code::Unauthenticated)
-        {
-            application.record_refusal(code, message, self.principal.roots(), wall_millis());
+    pub(crate) fn record_refusal(&self, problem: &Problem) {
+        let Some(application) = self.application.as_ref().filter(|_| !is_routine(problem)) else { return };
+        let Problem { code, message, field, .. } = problem;
+        let roots = self.principal.roots();
+        if matches!(field.as_deref(), Some("cron" | "zone")) {
+            application.record_refused_schedule(*code, message, roots, wall_millis());
+        } else if !matches!(code, Code::Forbidden | Code::Unauthenticated) {
+            application.record_refusal(*code, message, roots, wall_millis());
         }
     }
 
@@ -121,7 +124,7 @@ impl Caller {
                 self.record_errors(step);
             }
         } else if let Some(problem) = reply.problem() {
-            self.record_refusal(problem.code, &problem.message);
+            self.record_refusal(problem);
         }
     }
 
@@ -160,4 +163,14 @@ fn kind_of(operation: Operation) -> CallKind {
 /// Whether a service needs this call for its work, unlike a list or a status.
 fn is_work(operation: Operation, scope: Scope<'_>) -> bool {
     matches!(scope, Scope::Lease { .. }) || operation.is_of_keys()
+}
+
+/// Whether healthy clients provoke this refusal. They find a job done, search a pool for a slot that
+/// they may have won, and offer a shard to a worker that has just got another.
+fn is_routine(problem: &Problem) -> bool {
+    match problem.code {
+        Code::Cooldown => problem.end.is_some(),
+        Code::NotYours | Code::NotWaiting => true,
+        _ => false,
+    }
 }

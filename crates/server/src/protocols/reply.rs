@@ -57,14 +57,14 @@ pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
     error_response(status, &error, &error)
 }
 
-/// The code and message of an error response that [`record_refusal`] has not seen yet.
+/// The problem of an error response that [`record_refusal`] has not seen yet.
 #[derive(Clone)]
-struct UnrecordedRefusal(Code, String);
+struct UnrecordedRefusal(Problem);
 
 /// Counts an error response in the figures of the caller's application, once.
 pub(super) fn record_refusal(caller: &Caller, mut response: Response) -> Response {
-    if let Some(UnrecordedRefusal(code, message)) = response.extensions_mut().remove() {
-        caller.record_refusal(code, &message);
+    if let Some(UnrecordedRefusal(problem)) = response.extensions_mut().remove() {
+        caller.record_refusal(&problem);
     }
     response
 }
@@ -77,7 +77,7 @@ fn error_response(status: StatusCode, error: &Problem, fields: &impl serde::Seri
     }
     let retry_after = error.retry_after_ms.map(|millis| HeaderValue::from(millis.div_ceil(1_000)));
     // The code is attached for the metrics, which `gate::guard` updates.
-    let refusal = Extension(UnrecordedRefusal(error.code, error.message.clone()));
+    let refusal = Extension(UnrecordedRefusal(error.clone()));
     let mut response = (status, Extension(error.code), refusal, Json(Body { error: fields })).into_response();
     if let Some(seconds) = retry_after {
         response.headers_mut().insert(header::RETRY_AFTER, seconds);

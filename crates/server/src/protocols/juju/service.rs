@@ -238,7 +238,7 @@ impl apiserver::Service for JujuService {
         let result = through_failover(&self.shared.outage, &self.close_signal, attempt).await;
         result.inspect_err(|problem| {
             self.service.requests.count_rejection(problem.code);
-            caller.record_refusal(problem.code, &problem.message);
+            caller.record_refusal(problem);
         })
     }
 
