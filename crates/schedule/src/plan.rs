@@ -120,8 +120,7 @@ fn step(schedule: &Schedule, request: &GetPlan, ledger: &Ledger<'_>) -> Result<S
     }
     // Polls repeat no warning.
     if !request.repeat || request.after_ms < Some(at) {
-        plan.warnings
-            .extend(other_keys(schedule, ledger).map(|how| format!("job {name} last ran with {how}")));
+        plan.warnings.extend(other_keys(schedule, ledger).map(|how| format!("job {name} {how}")));
         if ledger.state.lacks_room {
             plan.warnings.push(format!(
                 "job {name} has no record, because a limit on jobs is reached ({JOBS_MAX} in a namespace). So it has \
@@ -141,11 +140,12 @@ fn other_keys(schedule: &Schedule, ledger: &Ledger<'_>) -> Option<String> {
     match ledger.record.registration.as_ref().map(|it| &it.schedule) {
         Some(last) if schedule.is_same_as(last, ledger.clock_ms) => None,
         Some(last) => Some(format!(
-            "the schedule \"{}\" in {}, whose keys may differ: give all its runners the same one",
+            "is registered with the schedule \"{}\" in {}, whose keys may differ: give all its runners the \
+             same one",
             last.cron, last.zone
         )),
         None if ledger.record.details.values().any(|it| it.is_once_each) => {
-            Some("the keys of --once-each, so its work may be repeated".to_owned())
+            Some("last ran with the keys of --once-each, so its work may be repeated".to_owned())
         }
         None => None,
     }

@@ -143,7 +143,7 @@ pub(crate) struct Run {
     pub(super) retry_after: Option<Duration>,
     /// Let the command continue for this time before INT, TERM, HUP or QUIT is forwarded. A second
     /// signal ends that time. Under systemd, set KillMode=mixed.
-    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "job", conflicts_with = "standby", allow_hyphen_values = true, value_parser = parse::span())]
+    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "job", conflicts_with_all = ["standby", "shards"], allow_hyphen_values = true, value_parser = parse::span())]
     pub(super) finish_within: Option<Duration>,
     /// Run the command once for this key, such as a version or an order's id. Skip it and exit with
     /// 0 if it has succeeded on any machine. TENURE_OCCURRENCE is the key. With --cron, make one
