@@ -21,7 +21,7 @@ import (
 const pathHello = "/v1/hello"
 
 // agent tells members this client's version. A release checks that it is the project's.
-const agent = "tenure-go/0.1.4"
+const agent = "tenure-go/0.1.5"
 
 var (
 	errMisdirected = errors.New("the endpoint now belongs to another cluster")

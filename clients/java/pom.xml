@@ -4,7 +4,7 @@
 
   <groupId>tenure</groupId>
   <artifactId>tenure-parent</artifactId>
-  <version>0.1.4</version>
+  <version>0.1.5</version>
   <packaging>pom</packaging>
   <name>Tenure for Java</name>
   <description>Locks, leader election and scheduled jobs, with fencing tokens</description>

@@ -20,7 +20,7 @@
 # and all keys.
 
 x-container: &container
-  image: ${TENURE_IMAGE:-tenure:0.1.4}
+  image: ${TENURE_IMAGE:-tenure:0.1.5}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

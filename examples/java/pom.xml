@@ -6,7 +6,7 @@
   <parent>
     <groupId>tenure</groupId>
     <artifactId>tenure-parent</artifactId>
-    <version>0.1.4</version>
+    <version>0.1.5</version>
     <relativePath>../../clients/java</relativePath>
   </parent>
   <artifactId>web</artifactId>
@@ -15,7 +15,7 @@
     <dependency>
       <groupId>tenure</groupId>
       <artifactId>tenure-spring-boot-starter</artifactId>
-      <version>0.1.4</version>
+      <version>0.1.5</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

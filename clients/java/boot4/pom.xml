@@ -5,7 +5,7 @@
   <parent>
     <groupId>tenure</groupId>
     <artifactId>tenure-parent</artifactId>
-    <version>0.1.4</version>
+    <version>0.1.5</version>
   </parent>
   <artifactId>starter-tests-on-boot-4</artifactId>
   <description>Runs the starter's compiled tests again, with the libraries of Spring Boot 4</description>

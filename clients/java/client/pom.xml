@@ -5,7 +5,7 @@
   <parent>
     <groupId>tenure</groupId>
     <artifactId>tenure-parent</artifactId>
-    <version>0.1.4</version>
+    <version>0.1.5</version>
   </parent>
   <artifactId>tenure-client</artifactId>
   <name>Tenure client</name>

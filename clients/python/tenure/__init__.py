@@ -115,4 +115,4 @@ __all__ = [
     "occurrence_key",
     "sync",
 ]
-__version__ = "0.1.4"
+__version__ = "0.1.5"

@@ -7,7 +7,7 @@ resources:
 images:
   - name: tenure
     newName: registry.example/tenure
-    newTag: 0.1.4
+    newTag: 0.1.5
 replicas:
   - name: tenure
     count: 3

@@ -16,7 +16,7 @@ import { errorFor, problemOf } from "./problems.js";
 import { decode, encode, hasEmptyResponse } from "./wire.js";
 
 /** A bundled program has no package.json to read. A release checks this version. */
-const AGENT = "tenure-node/0.1.4";
+const AGENT = "tenure-node/0.1.5";
 
 /** Records which address of a host a request uses, and which credentials. */
 export interface Remote {

@@ -28,7 +28,7 @@ from .dial import Resolver, dial
 from .silence import SilenceDetector, probe_interval
 from .websocket import Socket
 
-AGENT = "tenure-python 0.1.4"
+AGENT = "tenure-python 0.1.5"
 HELLO = {"version": 1, "agent": AGENT}
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024

@@ -5,7 +5,7 @@
   <parent>
     <groupId>tenure</groupId>
     <artifactId>tenure-parent</artifactId>
-    <version>0.1.4</version>
+    <version>0.1.5</version>
     <relativePath>../../../../clients/java</relativePath>
   </parent>
   <artifactId>lock-worker</artifactId>

@@ -28,7 +28,7 @@ public final class Session {
   public static final int PLANS_SINCE = 12;
 
   /** A shaded jar has no manifest of ours to read. A release checks this version. */
-  private static final String AGENT = "tenure-java/0.1.4";
+  private static final String AGENT = "tenure-java/0.1.5";
 
   private static final long UPKEEP_MS = 1_000;
   private static final int UPKEEPS_PER_READ = 2;
