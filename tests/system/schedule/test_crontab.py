@@ -113,13 +113,15 @@ def test_refused_reload_is_a_failed_job_until_the_file_is_loaded(cluster: Tenure
         assert "job/crontab" not in fleet.job.names()
 
         def refuse(*states: str) -> None:
-            fleet.edit(machine, good + "@daily true\n", "stays in force")
+            fleet.edit(
+                machine, good + line("new", "0 3 * *", "PASSWORD=secret dump"), "stays in force"
+            )
             until("the job", lambda: "job/crontab" in fleet.job.names())
             fleet.await_states("job/crontab", *states)
 
         refuse("failed")
         [reason] = fleet.job.record("job/crontab")["reasons"].values()
-        assert "line 3: it has no name" in reason
+        assert "is refused: check line 4 " in reason and "secret" not in reason
         fleet.edit(machine, good)
         fleet.await_states("job/crontab", "failed", "succeeded")
         refuse("failed", "succeeded", "failed")

@@ -68,8 +68,19 @@ impl Reloads {
         // With a fixed key, a success would make the next report count as done.
         let key = wall_ms().to_string();
         let Once::Due(job) = self.session.once_for(acquire, &key, options).await? else { return Ok(false) };
-        let reason = cause.map(|cause| cause.split_whitespace().collect::<Vec<_>>().join(" "));
-        let _ = job.end_with_reason(end, reason).await;
+        let _ = job.end_with_reason(end, cause.as_deref().map(reason)).await;
         Ok(true)
     }
+}
+
+/// Keeps only the numbers of the wrong lines, because their messages can quote a secret.
+fn reason(cause: &str) -> String {
+    let mut lines = cause.lines();
+    let summary = lines.next().unwrap_or_default();
+    let faults = lines.filter_map(|line| line.strip_prefix("  line ")?.split([' ', ':']).next());
+    let numbers: Vec<_> = faults.collect();
+    if numbers.is_empty() {
+        return summary.to_owned();
+    }
+    format!("{summary} check line {} with `tenure crontab --check`, or read the log", numbers.join(", "))
 }
