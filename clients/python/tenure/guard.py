@@ -38,6 +38,8 @@ class Guard(Holding):
         self.scheduled_at: datetime | None = None
         self._grant = grant
         self._value_lock = asyncio.Lock()
+        #: What `set_value` has last sent.
+        self._last_value = ""
         #: Returns the guard of `tenure.sync` that wraps this one, while that exists.
         self._wrapper: Callable[[], object] = lambda: None
 
@@ -70,6 +72,7 @@ class Guard(Holding):
             raise TypeError(f"value must be a string, not {type(value).__name__}")
         async with self._value_lock:
             self.ensure_held()
+            self._last_value = value
             try:
                 await self._grant.extend(self._channel.after(DEADLINE_SECONDS), value)
             except TenureError:

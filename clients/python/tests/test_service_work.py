@@ -77,6 +77,24 @@ class Leaders(ServiceTest):
         until("the value to go", lambda: not value())
         self.assertEqual(self.ends("a"), [])
 
+    def test_call_that_hangs_keeps_the_leaders_own_value(self):
+        def work(guard):
+            if not calls:
+                guard.set_value("address")
+            wait_for(may_end)
+            calls.append(guard)
+
+        self.enterContext(mock.patch("tenure.service.tasks.SLOW_CALL_SECONDS", 0.5))
+        service, may_end, calls = self.new_service(), threading.Event(), []
+        service.leader("a", every=0.01)(work)
+        with self.assertLogs("tenure", "WARNING") as log:
+            service.start()
+            until("the warning", lambda: log.output)
+        may_end.set()
+        until("later calls", lambda: len(calls) > 20)
+        lease = self.server.ask(f"/v1/leases/default/{self.lease('a')}")
+        self.assertEqual(lease["held"].get("value"), "address")
+
     def test_every_end_of_a_call_leads_to_a_new_term(self):
         async def exits():
             sys.exit(3)

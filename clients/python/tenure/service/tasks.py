@@ -137,11 +137,19 @@ class Leader(Task):
             time.sleep(RESTART_SECONDS_MIN)  # The work has released or transferred its lease.
 
     def _work_under(self, guard: Guard) -> None:
+        has_ended = threading.Event()
         if self._every is not None:
-            arguments = (guard, max(self._every, SLOW_CALL_SECONDS))
+            arguments = (guard, max(self._every, SLOW_CALL_SECONDS), has_ended)
+            name = f"tenure {self.name} calls"
             threading.Thread(
-                target=self._report_slow_calls, args=arguments, name="tenure", daemon=True
+                target=self._report_slow_calls, args=arguments, name=name, daemon=True
             ).start()
+        try:
+            self._call_repeatedly(guard)
+        finally:
+            has_ended.set()
+
+    def _call_repeatedly(self, guard: Guard) -> None:
         self._call_once(guard)
         while not self._is_stopping and guard.is_held() and guard.ending is None:
             if self._every is None:
@@ -162,19 +170,20 @@ class Leader(Task):
             self._call_began = None
 
     # The lease is extended while a call hangs, so the leader would look healthy.
-    def _report_slow_calls(self, guard: Guard, limit: float) -> None:
+    def _report_slow_calls(self, guard: Guard, limit: float, has_ended: threading.Event) -> None:
         problem = f"one call has run for over {limit:g} s"
         is_reported = False
-        while guard in self.guards:
+        # A cancellation can prevent the event.
+        while not has_ended.wait(SLOW_CALL_SECONDS / 10) and guard.is_held():
             began = self._call_began
             is_slow = began is not None and native.monotonic() - began > limit
             if is_slow and not is_reported:
                 _log.warning("leader %r: %s; give its blocking calls a timeout", self.name, problem)
-            if is_slow != is_reported and self._value is None and guard.is_held():
+            has_own_value = self._value or guard._inner._last_value not in ("", problem)
+            if is_slow != is_reported and not has_own_value:
                 with contextlib.suppress(TenureError):
                     guard.set_value(problem if is_slow else "")
             is_reported = is_slow
-            time.sleep(SLOW_CALL_SECONDS / 10)
 
 
 class Job(Task):
