@@ -73,7 +73,7 @@ function jobList(page) {
 async function recentlyLost(api) {
   /** @type {Matches | undefined} */
   const found = await api.getOptional("v1/search", { state: "lost", limit: CANDIDATES });
-  const none = "No lease has lost its last grant in the past hour.";
+  const none = "No lease's last grant was lost in the past hour.";
   if (!found?.matches) return [note(found ? none : NO_ANSWER)];
   const items = found.rows
     .flatMap(({ lease }) => (lease?.last_end ? [{ lease, end: lease.last_end }] : []))

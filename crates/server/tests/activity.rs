@@ -196,7 +196,7 @@ fn routine_refusals_are_left_out_and_a_refused_schedule_is_kept() {
     let guarded = Guarded::start();
     let (_, token) = app(&guarded, "billing", json!({}));
     let claim =
-        json!({"namespace": "prod", "name": "billing/a", "holder": "first", "instance": "6", "seq": 1});
+        json!({"namespace": "prod", "name": "billing/a", "holder": "first", "instance": "6", "seq": "1"});
     let grant = guarded.post(Some(&token), "/v1/claim", &claim).json();
     let mut release = json!({"namespace": "prod", "name": "billing/a", "token": grant["token"]});
     release["instance"] = "7".into();

@@ -81,7 +81,7 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
     for application in &report.applications {
         if let Some(refusal) = &application.figures.refused_schedule {
             warnings.push(format!(
-                "warning: a job of {} does not run, because its schedule was refused {}: {}",
+                "warning: a schedule of {} was refused {}: {}",
                 named(application),
                 since(refusal.at_ms),
                 refusal.message,
