@@ -115,9 +115,10 @@ service.run()
 
     def test_gevent_refuses_async_work_and_leads_in_no_child(self):
         end = """
-import warnings; warnings.simplefilter("ignore")
+import logging, warnings; warnings.simplefilter("ignore"); logging.disable(logging.WARNING)
 parent = os.getpid()
 service.leader("leader", every=0.01)(lambda _: os.getpid() == parent or os._exit(1))
+service.job("job", cron="17 4 9 7 *", zone="UTC")(lambda _: None)
 service.start()
 while not service.health().leading:
     time.sleep(0.01)

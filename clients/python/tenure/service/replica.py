@@ -9,14 +9,13 @@ which would not work across gevent's hub, native threads and signal handlers.
 """
 
 import asyncio
-import threading
 import time
 
 from ..elections.terms import CLOSE_SECONDS
 from ..leadership import Health
 from ..outcome import OtherCluster
 from ..runtime import native
-from ..sync import Session
+from ..sync import Session, green
 from .coroutines import Loop
 from .hosts import Recycling, Worker
 from .lock import Locks
@@ -60,7 +59,7 @@ class Replica:
         recycling = None if worker is None else Recycling(worker)
         self._context = Context(self.session, Loop(loop), recycling)
         if worker is not None:
-            threading.Thread(target=self._follow, args=[worker], name="tenure", daemon=True).start()
+            green.start_daemon("tenure", lambda: self._follow(worker))
 
     def add(self, new_task: NewTask) -> None:
         """Starts a leader or a job, if the replica runs."""

@@ -12,7 +12,7 @@ from ..elections.shards import Options
 from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN
 from ..outcome import TenureError
 from ..runtime import native
-from ..sync import Guard, Session, shards, shutdown
+from ..sync import Guard, Session, green, shards, shutdown
 from .calls import Work, call, closing_connections
 from .coroutines import Loop
 from .hosts import Recycling
@@ -53,7 +53,7 @@ class Task:
     def start(self) -> None:
         """Starts the thread."""
         self.is_running = True
-        threading.Thread(target=self._run, name=f"tenure {self.name}", daemon=True).start()
+        green.start_daemon(f"tenure {self.name}", self._run)
 
     def stop(self, waited: float) -> None:
         """Called again and again during a shutdown, which began `waited` seconds ago."""
@@ -139,11 +139,8 @@ class Leader(Task):
     def _work_under(self, guard: Guard) -> None:
         has_ended = threading.Event()
         if self._every is not None:
-            arguments = (guard, max(self._every, SLOW_CALL_SECONDS), has_ended)
-            name = f"tenure {self.name} calls"
-            threading.Thread(
-                target=self._report_slow_calls, args=arguments, name=name, daemon=True
-            ).start()
+            name, limit = f"tenure {self.name} calls", max(self._every, SLOW_CALL_SECONDS)
+            green.start_daemon(name, lambda: self._report_slow_calls(guard, limit, has_ended))
         try:
             self._call_repeatedly(guard)
         finally:

@@ -60,6 +60,19 @@ def exit_exception(thread: threading.Thread) -> type[BaseException]:
     return SystemExit
 
 
+def start_daemon(name: str, target: Callable[[], None]) -> None:
+    """Starts a daemon thread. Under gevent it is a greenlet, which continues in a forked child."""
+
+    def run() -> None:
+        try:
+            target()
+        finally:
+            # A fork unregisters the thread, and its end would then raise a KeyError.
+            threading.current_thread()
+
+    threading.Thread(target=run, name=name, daemon=True).start()
+
+
 def starter() -> Callable[[Callable[[], None]], None]:
     """A function with which any thread starts a thread or greenlet beside the current one."""
     if not is_green():
