@@ -68,14 +68,16 @@ describe("session resumption", { timeout: 2 * PATIENCE }, () => {
     await expectRejection(client, { mayBeLate: true });
   });
 
-  it("a session resumes only at hosts that the certificate names", async (context) => {
+  it("a session resumes only at the same host", async (context) => {
     await using servers = await startSecured();
     const operator = new Operator(servers);
     const first = await startRelay(context, "127.0.0.1", servers);
+    const second = await startRelay(context, "127.0.0.1", servers);
     const named = await startRelay(context, "127.0.0.1", servers);
     const unnamed = await startRelay(context, "127.0.0.2", servers);
     const endpoints = [
       `https://127.0.0.1:${first.port}`,
+      `https://127.0.0.1:${second.port}`,
       `https://localhost:${named.port}`,
       `https://127.0.0.2:${unnamed.port}`,
     ];
@@ -84,6 +86,9 @@ describe("session resumption", { timeout: 2 * PATIENCE }, () => {
     first.close();
     await reconnect(client);
     assert.equal((await operator.handshakes()).full, before.full);
+    second.close();
+    await reconnect(client);
+    assert((await operator.handshakes()).full > before.full);
     named.close();
     await expectRejection(client);
   });

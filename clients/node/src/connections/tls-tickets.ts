@@ -1,7 +1,9 @@
 // Session tickets, with which a new connection skips the exchange of certificates.
 //
-// Node.js verifies nothing in a resumed handshake. This module therefore offers a ticket only where
-// the certificate of its full handshake would still be accepted (RFC 8446, section 4.6.1).
+// No certificate is verified in a resumed handshake. This module therefore offers a ticket only
+// where the certificate of its full handshake would still be accepted (RFC 8446, section 4.6.1).
+// Node.js is stricter about names: it ignores a ticket from another host, even if the certificate
+// names both. A failover to another host therefore needs a full handshake.
 
 import tls from "node:tls";
 import { now } from "../runtime/clock.js";
