@@ -37,8 +37,10 @@ const BOTH_WAYS = `
 /** Each of these replaces parts of `node:http`. */
 const PATCHES = {
   "global-agent": `require("${MODULES}/global-agent/bootstrap");`,
-  nock: `require("${MODULES}/nock").disableNetConnect();`,
-  msw: `require("${TOOLS}/msw/node").setupServer().listen({ onUnhandledRequest: "error" });`,
+  nock14: `require("${TOOLS}/nock14").disableNetConnect();`,
+  // Since version 15, nock intercepts every socket, so a program must allow the server's host.
+  nock: `require("${MODULES}/nock").default.enableNetConnect("127.0.0.1");`,
+  msw: `require("${require.resolve("msw/node")}").setupServer().listen({ onUnhandledFrame: "error" });`,
 };
 
 async function useSecuredServer(context, ...command) {

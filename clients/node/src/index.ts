@@ -1,7 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import "./runtime/symbols.js";
-
 export { type Client, connect, open } from "./client.js";
 export type { Election } from "./election.js";
 export {

@@ -2,7 +2,6 @@
 
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import "./runtime/symbols.js";
 import { Client } from "./client.js";
 import { UsageError } from "./errors.js";
 import { Session } from "./leases/session.js";

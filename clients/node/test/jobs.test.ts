@@ -110,6 +110,6 @@ describe("jobs", { concurrency: true }, () => {
 
 /** Makes a call later, but in the current async context, so that it does not count as nested. */
 function deferred<T>(call: () => Promise<T>): { promise: Promise<T>; start: () => void } {
-  let start!: () => void;
-  return { promise: new Promise<void>((resolve) => (start = resolve)).then(call), start };
+  const { promise: started, resolve: start } = Promise.withResolvers<void>();
+  return { promise: started.then(call), start };
 }

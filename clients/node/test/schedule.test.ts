@@ -15,7 +15,6 @@ import {
   occurrenceKey,
   open,
 } from "tenure-client";
-import ts from "typescript";
 import { startRelay } from "./network.js";
 import { LONG, Namespace, PATIENCE, start, testsOn, until } from "./servers.js";
 
@@ -207,11 +206,8 @@ describe("schedules", { concurrency: true, timeout: PATIENCE }, () => {
     );
     assert(source.slice(source.indexOf("await using client")).trim().split("\n").length <= 5);
     // The build of all examples would need their PostgreSQL driver.
-    const program = fileURLToPath(new URL("scheduled.js", import.meta.url));
-    await writeFile(
-      program,
-      ts.transpile(source, { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 }),
-    );
+    const program = fileURLToPath(new URL("scheduled.ts", import.meta.url));
+    await writeFile(program, source);
     await seed(client, namespace, "report");
     const env = {
       PORT: "0",

@@ -17,7 +17,7 @@ NPM_TOOLS = CACHE / "npm"
 
 def install_npm_tools() -> None:
     flags = ("--ignore-scripts", "--no-audit", "--prefer-offline")
-    packages = ("verdaccio@6.1.6", "pnpm@9.15.9", "@yarnpkg/cli-dist@4.19.0")
+    packages = ("verdaccio@6.10.4", "pnpm@12.31.0", "@yarnpkg/cli-dist@4.19.0")
     rig.run("npm", "install", *flags, "--prefix", NPM_TOOLS, *packages)
 
 

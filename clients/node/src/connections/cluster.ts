@@ -175,7 +175,7 @@ export class Cluster {
       const refusal = refusalOf(error);
       if (!refusal || refusal.code === "unauthenticated") throw error;
       // This is a fault of the endpoint, and must not count as a refusal of the call.
-      throw new Error(`cannot read the cluster's id: ${refusal.message}`);
+      throw new Error(`cannot read the cluster's id: ${refusal.message}`, { cause: error });
     }
   }
 

@@ -23,8 +23,7 @@ class Turns {
   /** The turn lasts until the result is first disposed. */
   async take(signal: AbortSignal): Promise<Disposable> {
     signal.throwIfAborted();
-    let admit!: () => void;
-    const admitted = new Promise<void>((resolve) => (admit = resolve));
+    const { promise: admitted, resolve: admit } = Promise.withResolvers<void>();
     const end = (): void => {
       this.#queue.delete(admit);
       this.#active.delete(admit);

@@ -39,10 +39,8 @@ export function onAbort(signal: Signal, callback: () => void): Disposable {
 /** Has the outcome of `step`, or rejects when `signal` aborts. The step then continues. */
 export async function untilAborted<T>(step: Promise<T>, signal: Signal): Promise<T> {
   signal.throwIfAborted();
-  let fail: (error: unknown) => void;
-  using listener = onAbort(signal, () => fail(signal.reason));
-  return await new Promise((resolve, reject) => {
-    fail = reject;
-    step.then(resolve, reject);
-  });
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  using listener = onAbort(signal, () => reject(signal.reason));
+  step.then(resolve, reject);
+  return await promise;
 }

@@ -111,10 +111,10 @@ export async function sleepUntil(
   { ref = true } = {},
 ): Promise<boolean> {
   if (signal.aborted || now() >= instant) return !signal.aborted;
-  let wake: () => void;
-  using alarm = setAlarm(instant, () => wake(), { ref });
-  using listener = onAbort(signal, () => wake());
-  await new Promise<void>((resolve) => (wake = resolve));
+  const { promise: woken, resolve: wake } = Promise.withResolvers<void>();
+  using alarm = setAlarm(instant, wake, { ref });
+  using listener = onAbort(signal, wake);
+  await woken;
   return !signal.aborted;
 }
 

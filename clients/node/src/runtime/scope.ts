@@ -5,8 +5,8 @@ import { now, sleepUntil, timers } from "./clock.js";
 const DISPOSED = new Error("the operation has ended");
 
 /**
- * Like an AbortController, and also aborts with any of its parents, and on disposal. Unlike
- * `AbortSignal.any` in Node.js 20, it leaves nothing behind on a long-lived parent.
+ * Like an AbortController, and also aborts with any of its parents, and on disposal. It
+ * leaves nothing behind on a long-lived parent.
  *
  * An AbortSignal is slow to create and to abort. The client's own functions therefore accept the
  * scope itself, and `signal` is created at its first read.

@@ -52,7 +52,7 @@ function follow(source: string, file: FileCopy): AccessFile {
       if (current.ca && current.ca !== first.ca) new X509Certificate(repairPem('"ca"', current.ca));
       if (current.namespace === first.namespace) return current[name];
     } catch (error) {
-      throw new Error(`${source}: ${messageOf(error)}`);
+      throw new Error(`${source}: ${messageOf(error)}`, { cause: error });
     }
     throw new Error(`${source} has another namespace: restart the program to use it`);
   };

@@ -163,7 +163,7 @@ function loadTls(files: FileCopy[], previous?: LoadedTls): LoadedTls {
     return { context: createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }), pem };
   } catch (error) {
     const paths = files.map(({ path }) => path).join(", ");
-    throw new Error(`cannot use ${paths} for TLS: ${messageOf(error)}`);
+    throw new Error(`cannot use ${paths} for TLS: ${messageOf(error)}`, { cause: error });
   }
 }
 
