@@ -7,7 +7,7 @@ import pytest
 from rig.overlap import Loop
 
 from .capabilities.trial import TESTS as ROWS
-from .drivers import DRIVERS, EMPTY, JDK_25, SYNC_PATHS, Driver
+from .drivers import DRIVERS, EMPTY, JAVA_VIRTUAL, SYNC_PATHS, Driver
 from .planted import BUGS
 from .rules.rig import OPT_IN
 from .rules.rig import TESTS as RULES
@@ -29,7 +29,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     for option, choices in {
         "--lacks": {test.needs for test in RULES if test.needs},
         "--has": OPT_IN,
-        "--client": {driver.name for driver in [*DRIVERS, *SYNC_PATHS, JDK_25, EMPTY]},
+        "--client": {driver.name for driver in [*DRIVERS, *SYNC_PATHS, JAVA_VIRTUAL, EMPTY]},
         "--rule": {str(test.rule) for test in RULES},
         "--row": {test.row for test in ROWS},
         "--bug": {bug.name for bug in BUGS},

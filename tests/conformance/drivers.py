@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from rig import ROOT, TENURE_BIN, run
-from rig.builds import BUILDS, JAVA_DRIVERS
+from rig.builds import BUILDS, JAVA
 
 PRELOAD = ROOT / "target/conformance-clocks.so"
 
@@ -18,7 +18,7 @@ def build_preload() -> None:
     # The drivers of another run may have the old file mapped.
     staged = PRELOAD.with_suffix(f".{os.getpid()}")
     source = Path(__file__).with_name("clocks.c")
-    run("cc", "-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-o", staged, source)
+    run("cc", "-std=c23", "-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-o", staged, source)
     staged.replace(PRELOAD)
 
 
@@ -41,8 +41,8 @@ class Driver:
 
     @property
     def prerequisites(self) -> list[pytest.MarkDecorator]:
-        java = JAVA_DRIVERS.get(self.name)
-        return [needs_preload, *(java.marks if java else BUILDS.get(self.name, []))]
+        is_java = self.language == "java"
+        return [needs_preload, *(JAVA.marks if is_java else BUILDS.get(self.name, []))]
 
     def case(self, *values: object, marks: Sequence[pytest.MarkDecorator] | None = None) -> Any:
         """This driver and `values` as a test's parameters. `marks` replace the driver's own."""
@@ -72,10 +72,12 @@ DRIVERS = [
     Driver("python-sync", [*PYTHON, "--sync"], marks=[pytest.mark.slow]),
     Driver("go", [f"{ROOT}/target/go/bin/driver"], ["fork", "libc-boot-clock", "libc-wall-clock"]),
     Driver("node", ["node", f"{ROOT}/clients/node/build/driver.js"], ["fork", "libc-boot-clock"]),
-    Driver("java", JAVA_DRIVERS["java"].command, JAVA_LACKS, [pytest.mark.slow]),
+    Driver("java", JAVA.command, JAVA_LACKS, [pytest.mark.slow]),
 ]
-#: It has virtual threads, and runs only the tests of load and the contract's tests of locks.
-JDK_25 = Driver("java-jdk25", JAVA_DRIVERS["java-jdk25"].command, JAVA_LACKS)
+#: Each worker of `cycles` is a virtual thread. Only the tests of load use that operation.
+JAVA_VIRTUAL = Driver(
+    "java-virtual", ["env", "DRIVER_THREADS=virtual", *JAVA.command], JAVA_LACKS, [pytest.mark.slow]
+)
 #: For the rules, these replace python-sync. Each forces its plain locks onto one path.
 SYNC_PATHS = [
     Driver(name, ["env", f"DRIVER_PATH={path}", *PYTHON, "--sync"])

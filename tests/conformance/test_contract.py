@@ -9,12 +9,11 @@ import pytest
 from rig import Starting
 from rig.overlap import Loop, overlap
 
-from .capabilities import locks
 from .capabilities import trial as rows
 from .capabilities.names import CONTRACT, LACKING, SOURCES, read_table
 from .capabilities.trial import TESTS, TIME_LIMIT_SECONDS, Subject, Unsupported
 from .client import start_client
-from .drivers import DRIVERS, EMPTY, JDK_25, Driver
+from .drivers import DRIVERS, EMPTY, Driver
 from .servers import Servers
 
 TABLE = read_table(CONTRACT.read_text())
@@ -23,15 +22,13 @@ COSTLY_ROWS = {"connect", "default holder", "rotate credentials", "another clust
 
 
 def applies(test: rows.Test, driver: Driver) -> bool:
-    if driver is JDK_25 and test.body.__module__ != locks.__name__:
-        return False
     cell = TABLE[test.row][list(SOURCES).index(driver.language.title())]
     return cell != LACKING and test.needs not in driver.lacks and driver.name not in test.except_for
 
 
 CASES = [
     driver.case(test, marks=None if driver.language == "java" and test.row in COSTLY_ROWS else [])
-    for driver in [*DRIVERS, JDK_25]
+    for driver in DRIVERS
     for test in TESTS
     if applies(test, driver)
 ]

@@ -16,23 +16,22 @@ from typing import Any
 
 import pytest
 from rig import ROOT, eventually, run
-from rig.builds import JAVA_DRIVERS
+from rig.builds import JAVA
 from rig.cpu import cpu_limit
 from rig.overlap import Loop
 
 from .case import Case, start_case
 from .client import Client, Request, success
-from .drivers import DRIVERS, JDK_25, Driver, needs_preload
+from .drivers import DRIVERS, JAVA_VIRTUAL, Driver, needs_preload
 from .servers import Server
 
-CLIENTS = [*DRIVERS, JDK_25]
+CLIENTS = [*DRIVERS, JAVA_VIRTUAL]
 #: The clients' default.
 TTL_MS = 15_000
 #: The held lease must be extended several times during a burst.
 HELD_TTL_MS = 6_000
 LOCKS = 1_000
-#: On JDK 25, each worker is a virtual thread.
-COLD_LOCKS = {"java": 1_000, "java-jdk25": 10_000}
+COLD_LOCKS = {"java": 1_000, "java-virtual": 10_000}
 WORKERS = 512
 ROUNDS = 10
 HANDSHAKES_PER_CYCLE_MAX = 0.1
@@ -147,14 +146,15 @@ def test_burst_of_locks(driver: Driver, loop: Loop, figures: list[str]) -> None:
 @pytest.mark.parametrize("driver", [it.case() for it in CLIENTS if it.name in COLD_LOCKS])
 def test_burst_in_a_cold_jvm(driver: Driver, loop: Loop, figures: list[str]) -> None:
     """The JVM has its defaults, and the burst does not wait for the first connection."""
-    java, *arguments = JAVA_DRIVERS[driver.name].plain_command
+    java, *arguments = JAVA.plain_command
     # The JVM may count its processors before the limit is in place.
     command = [java, "-XX:ActiveProcessorCount=1", *arguments]
     cold = dataclasses.replace(driver, command=command, cores=0.25)
+    threads = "virtual" if driver is JAVA_VIRTUAL else "platform"
 
     async def test() -> None:
         async with start_case(cold, TIME_LIMIT_SECONDS) as case:
-            _, client = await start_pair(case, DRIVER_OPEN="1")
+            _, client = await start_pair(case, DRIVER_OPEN="1", DRIVER_THREADS=threads)
             guard, _ = await asyncio.gather(
                 client.take("acquire", name="held", ttl_ms=HELD_TTL_MS),
                 run_cycles(client, COLD_LOCKS[driver.name], 1, figures),
@@ -174,7 +174,7 @@ def test_steady_workers_reuse_connections(driver: Driver, loop: Loop, figures: l
     loop.run(test())
 
 
-@each_driver
+@pytest.mark.parametrize("driver", [case_of(driver) for driver in DRIVERS])
 def test_schedules_due_at_once(driver: Driver, loop: Loop, figures: list[str]) -> None:
     count = 3_000 if driver.name == "node" else 10_000
 

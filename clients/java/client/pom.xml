@@ -11,7 +11,7 @@
   <name>Tenure client</name>
 
   <properties>
-    <junit.version>5.14.5</junit.version>
+    <junit.version>6.1.3</junit.version>
   </properties>
 
   <dependencies>
@@ -31,6 +31,7 @@
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
+      <!-- The latest releases reject a lone surrogate in a key, which JsonTest compares with ours. -->
       <version>2.21.4</version>
       <scope>test</scope>
     </dependency>

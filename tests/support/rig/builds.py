@@ -33,11 +33,11 @@ ANNOTATIONS = {"Nullable": "TYPE_USE", "NullMarked": "PACKAGE"}
 
 
 class JavaDriver:
-    """Java's conformance driver on one JDK, with an archive of the classes that it loads."""
+    """Java's conformance driver, with an archive of the classes that it loads."""
 
-    def __init__(self, name: str, java: str | Path) -> None:
-        self._java = Path(shutil.which(java) or java).resolve()
-        self._folder = ROOT / "target/conformance" / name
+    def __init__(self) -> None:
+        self._java = Path(shutil.which("java") or "java").resolve()
+        self._folder = ROOT / "target/conformance/java"
         self._jar = self._folder / "driver.jar"
         self._arguments = self._folder / "arguments"
         self.command = [str(self._java), f"@{self._arguments}"]
@@ -72,7 +72,7 @@ class JavaDriver:
             )
         classes = folder / "classes"
         options = [f"-J{option}" for option in JVM_OPTIONS]
-        options += ["-encoding", "UTF-8", f"--source-path={JAVA_CLIENT}", "-d", str(classes)]
+        options += [f"--source-path={JAVA_CLIENT}", "-d", str(classes)]
         sources = [*folder.glob("*.java"), *JAVA_DRIVER.rglob("*.java")]
         run(self._java.with_name("javac"), *options, *sources)
         run(
@@ -112,16 +112,7 @@ class JavaDriver:
         self._arguments.write_text("".join(f'"{argument}"\n' for argument in arguments))
 
 
-def on_jdk_25() -> JavaDriver:
-    home = os.environ.get("JAVA25_HOME") or min(Path("/usr/lib/jvm").glob("*-25-*"), default="")
-    driver = JavaDriver("java-jdk25", Path(home, "bin/java"))
-    driver.marks.append(pytest.mark.slow)
-    if not home:
-        driver.marks.append(pytest.mark.skip(reason="needs JDK 25: set JAVA25_HOME"))
-    return driver
-
-
-JAVA_DRIVERS = {"java": JavaDriver("java", "java"), "java-jdk25": on_jdk_25()}
+JAVA = JavaDriver()
 
 if __name__ == "__main__":
-    JAVA_DRIVERS["java"].build()
+    JAVA.build()

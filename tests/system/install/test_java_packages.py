@@ -17,7 +17,7 @@ from .support import CACHE
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.namespaces(network=False),
-    pytest.mark.prepare(call=partial(install_from_conda, CACHE / "gradle", "gradle=9.2 --no-deps")),
+    pytest.mark.prepare(call=partial(install_from_conda, CACHE / "gradle", "gradle=9.3 --no-deps")),
 ]
 
 STARTER = "tenure-spring-boot-starter"
@@ -38,8 +38,7 @@ POM = """
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId><artifactId>job</artifactId><version>1</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
   </properties>
   <repositories>{repository}</repositories>
   <dependencies>

@@ -96,7 +96,6 @@ class Shop:
         name: str,
         *properties: str,
         has_starter: bool = True,
-        java: str = "java",
         prefix: str = "shop/",
     ) -> Replica:
         replica = Replica(self._stack, name)
@@ -115,7 +114,7 @@ class Shop:
             *properties,
         ]
         jars = [jar for jar in self._class_path if has_starter or "tenure-" not in jar.name]
-        command = [java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+        command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
         command += ["-cp", ":".join(map(str, jars)), "example.shop.Shop"]
         replica.spawn([*command, *(f"--{setting}" for setting in settings)])
         rig.until(f"{name} to start", replica.has_started, SLOW_SECONDS_MAX, pause_min=0.5)

@@ -9,13 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rig
-from rig.builds import JAVA_DRIVERS
 
 from .shop import BOOTS, MARKS, Replica, Shop, class_path
 
 pytestmark = MARKS
 
-JAVA_25 = JAVA_DRIVERS["java-jdk25"].command[0]
 TTL_SECONDS = 5
 #: The lease of each kind of work, in the order in which Spring waits for them.
 LEASES = {"order": "order", "report": "report", "tick": "shedlock/tick"}
@@ -67,8 +65,6 @@ def test_lazy_worker_leads_without_optional_libraries(
 def test_blocked_work_keeps_its_locks_at_sigterm(
     stack: contextlib.ExitStack, boot: str, is_virtual: bool
 ) -> None:
-    if is_virtual and not os.path.exists(JAVA_25):
-        pytest.skip("needs JDK 25: set JAVA25_HOME")
     threads = stack.enter_context(ThreadPoolExecutor())
     shop = Shop(stack, boot)
     shop.database.query("INSERT INTO closed_gates VALUES ('order'), ('report'), ('tick')")
@@ -78,7 +74,6 @@ def test_blocked_work_keeps_its_locks_at_sigterm(
         "spring.lifecycle.timeout-per-shutdown-phase=2m",
         f"spring.threads.virtual.enabled={is_virtual}",
         f"tenure.ttl={TTL_SECONDS}s",
-        java=JAVA_25 if is_virtual else "java",
     )
     request = threads.submit(replica.get, "/order")
     shop.start_job("report")

@@ -25,7 +25,7 @@ from rig import (
     run,
     until,
 )
-from rig.builds import JAVA_DRIVERS, JVM_OPTIONS
+from rig.builds import JVM_OPTIONS
 
 from .cluster import RECORD_TTL_SECONDS, NamedCluster
 from .database import AuditedDatabase
@@ -46,7 +46,6 @@ PROGRAMS: dict[str, list[str | Path]] = {
 }
 #: The Spring service's variants, and whether each uses virtual threads.
 SPRING = {"java": False, "java-virtual": True}
-JAVA_25 = JAVA_DRIVERS["java-jdk25"].command[0]
 CALLERS_MAX = 1_000
 
 
@@ -60,8 +59,7 @@ def _spring_command(has_virtual_threads: bool, database_url: str) -> list[str | 
     url = urlsplit(database_url)
     query = url.query.replace("application_name", "ApplicationName")
     return [
-        # On JDK 17, Spring ignores the setting for virtual threads.
-        JAVA_25 if has_virtual_threads else "java",
+        "java",
         *JVM_OPTIONS,
         f"--class-path={build_spring()}",
         # By default, a JVM keeps a name's addresses for 30 s, whatever the record's ttl is.

@@ -9,7 +9,6 @@ what went wrong: see evidence.py. `-s` shows the progress.
 """
 
 import contextlib
-import os
 import time
 
 import pytest
@@ -20,7 +19,7 @@ from rig.plugin import has_root
 from .events import EVENTS
 from .evidence import ALERT_AFTER_SECONDS, election_raises_no_alert
 from .fleet import Fleet
-from .service import JAVA_25, SPRING, Service, build_spring
+from .service import SPRING, Service, build_spring
 
 pytestmark = [*BUILDS["go"], *BUILDS["node"]]
 
@@ -30,7 +29,6 @@ def test_services_survive_the_week(seed: int, pytestconfig: pytest.Config) -> No
 
 
 @pytest.mark.exclusive
-@pytest.mark.skipif(not os.path.exists(JAVA_25), reason="needs JDK 25: set JAVA25_HOME")
 @pytest.mark.prepare(call=build_spring)
 def test_spring_survives_the_week(seed: int, pytestconfig: pytest.Config) -> None:
     """It has a pass of its own, because starting JVMs would starve the other services."""

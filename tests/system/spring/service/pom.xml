@@ -10,6 +10,11 @@
   </parent>
   <artifactId>spring-test-service</artifactId>
 
+  <properties>
+    <!-- The lints use Boot 3.5. The service builds with both, and only 4 has a generic LockRegistry. -->
+    <spring-boot.version>3.5.16</spring-boot.version>
+  </properties>
+
   <dependencyManagement>
     <dependencies>
       <dependency>

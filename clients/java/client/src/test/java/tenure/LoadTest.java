@@ -37,11 +37,10 @@ final class LoadTest {
       for (int count = 0; count < threads + 256; count++) {
         ForkJoinPool.commonPool()
             .execute(
-                new FutureTask<>(
-                    () -> {
-                      full.countDown();
-                      return end.await(5, TimeUnit.MINUTES);
-                    }));
+                new FutureTask<>(() -> {
+                  full.countDown();
+                  return end.await(5, TimeUnit.MINUTES);
+                }));
       }
       full.await();
       relay.cut();
@@ -62,12 +61,11 @@ final class LoadTest {
       List<FutureTask<Lease>> waiters = new ArrayList<>();
       for (int count = 0; count < WAITERS; count++) {
         waiters.add(
-            Steps.inThread(
-                () -> {
-                  start.await();
-                  calling.countDown();
-                  return client.lock(hot.name());
-                }));
+            Steps.inThread(() -> {
+              start.await();
+              calling.countDown();
+              return client.lock(hot.name());
+            }));
       }
       start.countDown();
       long slowest = 0;
@@ -112,16 +110,15 @@ final class LoadTest {
     for (int worker = 0; worker < WORKERS; worker++) {
       String own = prefix + "/" + worker + "/";
       workers.add(
-          Steps.inThread(
-              () -> {
-                String name = "";
-                for (int key = 0; key < keys / WORKERS; key++) {
-                  try (Lease lease = client.lock(own + key, Duration.ofHours(1))) {
-                    name = lease.name();
-                  }
-                }
-                return new WeakReference<>(name);
-              }));
+          Steps.inThread(() -> {
+            String name = "";
+            for (int key = 0; key < keys / WORKERS; key++) {
+              try (Lease lease = client.lock(own + key, Duration.ofHours(1))) {
+                name = lease.name();
+              }
+            }
+            return new WeakReference<>(name);
+          }));
     }
     List<WeakReference<String>> names = new ArrayList<>();
     for (FutureTask<WeakReference<String>> worker : workers) {

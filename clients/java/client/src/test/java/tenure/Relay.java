@@ -18,16 +18,15 @@ final class Relay implements AutoCloseable {
   @SuppressWarnings("FutureReturnValueIgnored") // Its threads end when their sockets close.
   Relay(TestServer server) throws IOException {
     URI target = URI.create("http://" + server.endpoint());
-    Steps.inThread(
-        () -> {
-          while (true) {
-            Socket client = listener.accept();
-            Socket member = new Socket(target.getHost(), target.getPort());
-            sockets.addAll(List.of(client, member));
-            Steps.inThread(() -> client.getInputStream().transferTo(member.getOutputStream()));
-            Steps.inThread(() -> member.getInputStream().transferTo(client.getOutputStream()));
-          }
-        });
+    Steps.inThread(() -> {
+      while (true) {
+        Socket client = listener.accept();
+        Socket member = new Socket(target.getHost(), target.getPort());
+        sockets.addAll(List.of(client, member));
+        Steps.inThread(() -> client.getInputStream().transferTo(member.getOutputStream()));
+        Steps.inThread(() -> member.getInputStream().transferTo(client.getOutputStream()));
+      }
+    });
   }
 
   /** Has a name, so that each reconnect needs a lookup. */

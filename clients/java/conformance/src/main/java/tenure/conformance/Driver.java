@@ -58,11 +58,10 @@ public final class Driver {
     System.setOut(new PrintStream(System.out, true, UTF_8));
     // The suite counts lines, and the default format has two for each record.
     System.setProperty("java.util.logging.SimpleFormatter.format", "%4$s %5$s%6$s%n");
-    Thread.setDefaultUncaughtExceptionHandler(
-        (thread, failure) -> {
-          failure.printStackTrace();
-          Runtime.getRuntime().halt(1);
-        });
+    Thread.setDefaultUncaughtExceptionHandler((thread, failure) -> {
+      failure.printStackTrace();
+      Runtime.getRuntime().halt(1);
+    });
     if ("proxy".equals(System.getenv("DRIVER_PATCH"))) {
       URI proxy = URI.create(System.getenv("HTTPS_PROXY"));
       for (String scheme : List.of("http", "https")) {

@@ -6,8 +6,6 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Phaser;
 import tenure.Lease;
 import tenure.LockOptions;
@@ -64,19 +62,18 @@ final class Locks {
     return new JsonObject().put("held", lease.isHeld());
   }
 
-  JsonObject cycles(Request request) throws InterruptedException, ReflectiveOperationException {
+  JsonObject cycles(Request request) throws InterruptedException {
     int count = (int) request.fields().number("count");
     var ready = new Phaser(count);
     var finished = new CountDownLatch(count);
-    Executor threads = threads();
+    Thread.Builder threads = threads();
     for (int index = 0; index < count; index++) {
       String name = request.name() + "/" + index;
-      threads.execute(
-          () -> {
-            ready.arriveAndAwaitAdvance();
-            cycle(request, name);
-            finished.countDown();
-          });
+      threads.start(() -> {
+        ready.arriveAndAwaitAdvance();
+        cycle(request, name);
+        finished.countDown();
+      });
     }
     finished.await();
     return new JsonObject();
@@ -94,12 +91,9 @@ final class Locks {
     }
   }
 
-  /** Virtual threads, if the JDK has them. */
-  private static Executor threads() throws ReflectiveOperationException {
-    if (Runtime.version().feature() < 21) {
-      return work -> new Thread(work).start();
-    }
-    return (Executor) Executors.class.getMethod("newVirtualThreadPerTaskExecutor").invoke(null);
+  private static Thread.Builder threads() {
+    boolean isVirtual = "virtual".equals(System.getenv("DRIVER_THREADS"));
+    return isVirtual ? Thread.ofVirtual() : Thread.ofPlatform();
   }
 
   private JsonObject keep(Request request, Lease lease) {

@@ -59,24 +59,17 @@ record Request(JsonObject fields) {
   }
 
   private static JsonObject classify(Throwable failure) {
-    if (failure instanceof RefusedException refusal) {
-      return error("refused").put("code", refusal.code());
-    } else if (failure instanceof CancelledException) {
-      return error("refused").put("code", "lost");
-    } else if (failure instanceof UnavailableException) {
-      return error("unavailable");
-    } else if (failure instanceof UnknownOutcomeException) {
-      return error("unknown");
-    } else if (failure instanceof OtherClusterException) {
-      return error("other_cluster");
-    } else if (failure instanceof InterruptedException || failure instanceof ClosedException) {
-      return error("interrupted");
-    } else if (failure instanceof IllegalArgumentException) {
-      return error("usage");
-    } else if (failure instanceof JobError) {
-      return error("work");
-    }
-    // A bug must not pass a test that expects some error.
-    throw new AssertionError(failure);
+    return switch (failure) {
+      case RefusedException refusal -> error("refused").put("code", refusal.code());
+      case CancelledException _ -> error("refused").put("code", "lost");
+      case UnavailableException _ -> error("unavailable");
+      case UnknownOutcomeException _ -> error("unknown");
+      case OtherClusterException _ -> error("other_cluster");
+      case InterruptedException _, ClosedException _ -> error("interrupted");
+      case IllegalArgumentException _ -> error("usage");
+      case JobError _ -> error("work");
+      // A bug must not pass a test that expects some error.
+      default -> throw new AssertionError(failure);
+    };
   }
 }

@@ -59,17 +59,16 @@ final class Tasks {
     for (int index = 0; index < count; index++) {
       String name = request.name() + "/" + index;
       Task task = startSchedule(request, name, run -> start(request, run));
-      var unused =
+      var _ =
           task.done()
-              .whenComplete(
-                  (nothing, failure) -> {
-                    if (failure == null) {
-                      request.emit("finished", name);
-                    } else {
-                      request.emit("failed", failure.toString());
-                    }
-                    finished.countDown();
-                  });
+              .whenComplete((nothing, failure) -> {
+                if (failure == null) {
+                  request.emit("finished", name);
+                } else {
+                  request.emit("failed", failure.toString());
+                }
+                finished.countDown();
+              });
     }
     finished.await();
     return new JsonObject();

@@ -125,7 +125,7 @@ final class AnnotatedTasks implements SmartInitializingSingleton, SmartLifecycle
 
   @Override
   public void stop(Runnable stopped) {
-    var unused = stopAll().thenRun(stopped);
+    var _ = stopAll().thenRun(stopped);
   }
 
   private CompletableFuture<Void> stopAll() {

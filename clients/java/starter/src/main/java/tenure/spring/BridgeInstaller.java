@@ -107,10 +107,9 @@ final class BridgeInstaller<T> implements BeanPostProcessor, SmartInitializingSi
   private List<String> oldStores() {
     List<String> others = otherBeans(beans, type, ourBean);
     return others.stream()
-        .filter(
-            name ->
-                Stream.of(beans.getDependenciesForBean(name))
-                    .noneMatch(it -> it.equals(ourBean) || others.contains(it)))
+        .filter(name ->
+            Stream.of(beans.getDependenciesForBean(name))
+                .noneMatch(it -> it.equals(ourBean) || others.contains(it)))
         .toList();
   }
 }

@@ -92,7 +92,7 @@ final class Hold implements OpenLocks.Section {
     done.complete(null);
     boolean wasHeld = isHeld();
     if (isGivenUp || isEnding()) {
-      var unused = lease.releaseAsync();
+      var _ = lease.releaseAsync();
       return wasHeld;
     }
     try {
@@ -118,7 +118,7 @@ final class Hold implements OpenLocks.Section {
       return false;
     }
     LOG.warn("releasing " + lease.name() + ": " + thread + " ended without an unlock");
-    var unused = lease.releaseAsync();
+    var _ = lease.releaseAsync();
     return true;
   }
 }

@@ -51,8 +51,7 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
   private volatile boolean isRunning;
 
   OpenLocks() {
-    var unused =
-        sweeper.scheduleWithFixedDelay(this::sweep, SWEEP_MS, SWEEP_MS, TimeUnit.MILLISECONDS);
+    var _ = sweeper.scheduleWithFixedDelay(this::sweep, SWEEP_MS, SWEEP_MS, TimeUnit.MILLISECONDS);
   }
 
   private static ScheduledExecutorService daemon(String name) {
@@ -127,7 +126,7 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
     }
     LOG.info("waiting for the work under " + work.size() + " locks");
     // Meanwhile, other threads can take locks.
-    var unused =
+    var _ =
         CompletableFuture.allOf(work.toArray(CompletableFuture<?>[]::new))
             .thenRun(() -> stop(stopped));
   }

@@ -78,8 +78,7 @@ public record TenureProperties(
   private void applyAccess(Tenure.Builder builder) {
     // Without an access file, the client refuses an empty list instead of using localhost.
     if (endpoints != null && !(endpoints.isEmpty() && StringUtils.hasLength(accessFile))) {
-      apply(
-          String.join(",", endpoints), "TENURE_ENDPOINTS", unused -> builder.endpoints(endpoints));
+      apply(String.join(",", endpoints), "TENURE_ENDPOINTS", _ -> builder.endpoints(endpoints));
     }
     apply(accessFile, "TENURE_ACCESS_FILE", path -> builder.accessFile(Path.of(path)));
     apply(ca, "TENURE_CA", path -> builder.ca(Path.of(path)));

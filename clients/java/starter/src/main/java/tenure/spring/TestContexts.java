@@ -93,14 +93,13 @@ final class TestContexts implements ContextCustomizerFactory {
     var registry = (BeanDefinitionRegistry) context.getBeanFactory();
     registry.registerBeanDefinition(type.getName(), definition);
     // The application's own client would read its credentials, and dial its cluster.
-    context.addBeanFactoryPostProcessor(
-        beans -> {
-          for (String name : beans.getBeanNamesForType(type, true, false)) {
-            if (!name.equals(type.getName())) {
-              registry.removeBeanDefinition(name);
-              registry.registerAlias(type.getName(), name);
-            }
-          }
-        });
+    context.addBeanFactoryPostProcessor(beans -> {
+      for (String name : beans.getBeanNamesForType(type, true, false)) {
+        if (!name.equals(type.getName())) {
+          registry.removeBeanDefinition(name);
+          registry.registerAlias(type.getName(), name);
+        }
+      }
+    });
   }
 }

@@ -53,18 +53,17 @@ class AnnotationsTest {
     application()
         .withPropertyValues("tenure.prefix=shop/")
         .withBean(Relay.class, () -> relay, definition -> definition.setLazyInit(true))
-        .run(
-            context -> {
-              until(() -> relay.token != 0);
-              assertThat(relay.token).isEqualTo(tokenOf("shop/relay"));
-              assertThat(client.holder("shop/relay").orElseThrow().value()).isEqualTo("here");
-              assertThat(health(context)).isEqualTo("UP");
-              assertThat(log).contains("this replica leads shop/relay (token " + relay.token);
-              context.stop();
-              assertThat(isFree("shop/relay")).isTrue();
-              context.start();
-              until(() -> relay.terms.get() == 4);
-            });
+        .run(context -> {
+          until(() -> relay.token != 0);
+          assertThat(relay.token).isEqualTo(tokenOf("shop/relay"));
+          assertThat(client.holder("shop/relay").orElseThrow().value()).isEqualTo("here");
+          assertThat(health(context)).isEqualTo("UP");
+          assertThat(log).contains("this replica leads shop/relay (token " + relay.token);
+          context.stop();
+          assertThat(isFree("shop/relay")).isTrue();
+          context.start();
+          until(() -> relay.terms.get() == 4);
+        });
   }
 
   static class Report {
@@ -93,11 +92,10 @@ class AnnotationsTest {
     application()
         .withPropertyValues("cron=0 0 0 1 1 *")
         .withBean(Report.class, () -> (Report) proxies.getProxy())
-        .run(
-            context -> {
-              assertThat(server.fire("report").state()).isEqualTo("succeeded");
-              assertThat(wasHeldAtCommit).isTrue();
-            });
+        .run(context -> {
+          assertThat(server.fire("report").state()).isEqualTo("succeeded");
+          assertThat(wasHeldAtCommit).isTrue();
+        });
   }
 
   @Test
@@ -114,11 +112,10 @@ class AnnotationsTest {
     application()
         .withPropertyValues("cron=0 0 0 * 2 MON#5")
         .withBean(Report.class)
-        .run(
-            context -> {
-              until(() -> readiness(context).equals("DOWN"));
-              assertThat(health(context)).isEqualTo("UP");
-            });
+        .run(context -> {
+          until(() -> readiness(context).equals("DOWN"));
+          assertThat(health(context)).isEqualTo("UP");
+        });
   }
 
   @ParameterizedTest
@@ -144,12 +141,11 @@ class AnnotationsTest {
     application()
         .withPropertyValues("cron=@daily", property)
         .withBean(Report.class)
-        .run(
-            context ->
-                assertThat(context)
-                    .getFailure()
-                    .hasStackTraceContaining("Report.write")
-                    .hasStackTraceContaining(cause));
+        .run(context ->
+            assertThat(context)
+                .getFailure()
+                .hasStackTraceContaining("Report.write")
+                .hasStackTraceContaining(cause));
   }
 
   static class Asynchronous {
@@ -196,8 +192,7 @@ class AnnotationsTest {
   private static void assertFails(Class<?> bean, String cause) {
     application()
         .withBean(bean)
-        .run(
-            context ->
-                assertThat(context).getFailure().hasMessageContainingAll(bean.getName(), cause));
+        .run(context ->
+            assertThat(context).getFailure().hasMessageContainingAll(bean.getName(), cause));
   }
 }

@@ -41,67 +41,62 @@ class LockProviderTest {
   void jobReadsItsTokenAndTakesALockOfItsOwnName() {
     application()
         .withPropertyValues("tenure.prefix=shop/")
-        .run(
-            context -> {
-              SimpleLock job = lock(context, "own", LONG, Duration.ZERO).orElseThrow();
-              assertThat(lock(context, "own", LONG, Duration.ZERO)).isEmpty();
-              Lock inner = LockRegistryTest.obtain(context, "own");
-              assertThat(inner.tryLock()).isTrue();
-              assertThat(Fencing.token()).isEqualTo(tokenOf("shop/own"));
-              inner.unlock();
-              assertThat(Fencing.token()).isEqualTo(tokenOf("shop/shedlock/own"));
-              job.unlock();
-              assertThatThrownBy(() -> Fencing.token("own"))
-                  .isInstanceOf(IllegalStateException.class);
-              lock(context, "own", LONG, Duration.ZERO).orElseThrow().unlock();
-            });
+        .run(context -> {
+          SimpleLock job = lock(context, "own", LONG, Duration.ZERO).orElseThrow();
+          assertThat(lock(context, "own", LONG, Duration.ZERO)).isEmpty();
+          Lock inner = LockRegistryTest.obtain(context, "own");
+          assertThat(inner.tryLock()).isTrue();
+          assertThat(Fencing.token()).isEqualTo(tokenOf("shop/own"));
+          inner.unlock();
+          assertThat(Fencing.token()).isEqualTo(tokenOf("shop/shedlock/own"));
+          job.unlock();
+          assertThatThrownBy(() -> Fencing.token("own")).isInstanceOf(IllegalStateException.class);
+          lock(context, "own", LONG, Duration.ZERO).orElseThrow().unlock();
+        });
   }
 
   @Test
   void lockAtLeastForIsACooldown() {
     application()
-        .run(
-            context -> {
-              SimpleLock job = lock(context, "least", LONG, Duration.ZERO).orElseThrow();
-              job.extend(LONG, LONG).orElseThrow().unlock();
-              assertThat(isFree("shedlock/least")).isTrue();
-              assertThat(lock(context, "least", LONG, Duration.ZERO)).isEmpty();
-            });
+        .run(context -> {
+          SimpleLock job = lock(context, "least", LONG, Duration.ZERO).orElseThrow();
+          job.extend(LONG, LONG).orElseThrow().unlock();
+          assertThat(isFree("shedlock/least")).isTrue();
+          assertThat(lock(context, "least", LONG, Duration.ZERO)).isEmpty();
+        });
   }
 
   @Test
   void hungJobLosesItsLockAtTheLimit(CapturedOutput log) {
     application()
-        .run(
-            context -> {
-              SimpleLock job =
-                  lock(context, "most", Duration.ofMillis(200), Duration.ZERO).orElseThrow();
-              until(() -> isFree("shedlock/most"));
-              assertThat(Fencing.isHeld()).isFalse();
-              assertThat(job.extend(LONG, Duration.ZERO)).isEmpty();
-              job.unlock();
-              assertThat(log).contains("shedlock/most: the job outlived its lock");
-              // Spring's logging writes to stdout, and the JDK's to stderr.
-              until(() -> log.getOut().contains("has reached its limit"));
-            });
+        .run(context -> {
+          SimpleLock job =
+              lock(context, "most", Duration.ofMillis(200), Duration.ZERO).orElseThrow();
+          until(() -> isFree("shedlock/most"));
+          assertThat(Fencing.isHeld()).isFalse();
+          assertThat(job.extend(LONG, Duration.ZERO)).isEmpty();
+          job.unlock();
+          assertThat(log).contains("shedlock/most: the job outlived its lock");
+          // Spring's logging writes to stdout, and the JDK's to stderr.
+          until(() -> log.getOut().contains("has reached its limit"));
+        });
   }
 
   @Test
   void shutdownWaitsForAJobAndForALaterLock() {
     application()
-        .run(
-            context -> {
-              SimpleLock job = lock(context, "draining", LONG, Duration.ZERO).orElseThrow();
-              var isStopped = new AtomicBoolean();
-              context.getBean(OpenLocks.class).stop(() -> isStopped.set(true));
-              assertThat(isStopped).isFalse();
-              Lock later = LockRegistryTest.obtain(context, "later");
-              assertThat(later.tryLock()).isTrue();
-              job.unlock();
-              assertThat(isStopped).isFalse();
-              later.unlock();
-              until(isStopped::get);
-            });
+        .run(context -> {
+          SimpleLock job = lock(context, "draining", LONG, Duration.ZERO).orElseThrow();
+          var isStopped = new AtomicBoolean();
+          context.getBean(OpenLocks.class).stop(() -> isStopped.set(true));
+          assertThat(isStopped).isFalse();
+          Lock later = LockRegistryTest.obtain(context, "later");
+          assertThat(later.tryLock()).isTrue();
+          job.unlock();
+          assertThat(isStopped).isFalse();
+          later.unlock();
+          until(isStopped::get);
+        });
   }
 
   @Test
@@ -113,17 +108,16 @@ class LockProviderTest {
     application()
         .withBean(LockProvider.class, () -> old)
         .withPropertyValues("tenure.bridge.shedlock=true")
-        .run(
-            context -> {
-              assertThat(lock(context, "bridge", LONG, LONG)).isEmpty();
-              oldLock.unlock();
-              SimpleLock job = lock(context, "bridge", LONG, LONG).orElseThrow();
-              assertThat(Fencing.token()).isEqualTo(tokenOf("shedlock/bridge"));
-              assertThat(isOldHeld).isTrue();
-              job.unlock();
-              assertThat(isOldHeld).isFalse();
-              assertThat(lock(context, "bridge", LONG, LONG)).isEmpty();
-            });
+        .run(context -> {
+          assertThat(lock(context, "bridge", LONG, LONG)).isEmpty();
+          oldLock.unlock();
+          SimpleLock job = lock(context, "bridge", LONG, LONG).orElseThrow();
+          assertThat(Fencing.token()).isEqualTo(tokenOf("shedlock/bridge"));
+          assertThat(isOldHeld).isTrue();
+          job.unlock();
+          assertThat(isOldHeld).isFalse();
+          assertThat(lock(context, "bridge", LONG, LONG)).isEmpty();
+        });
   }
 
   @Test
@@ -137,12 +131,11 @@ class LockProviderTest {
     application()
         .withBean(LockProvider.class, () -> slow)
         .withPropertyValues("tenure.bridge.shedlock=true")
-        .run(
-            context -> {
-              assertThatThrownBy(() -> lock(context, "slow", Duration.ofMillis(200), Duration.ZERO))
-                  .isInstanceOf(UnavailableException.class);
-              assertThat(isOldReleased).isTrue();
-            });
+        .run(context -> {
+          assertThatThrownBy(() -> lock(context, "slow", Duration.ofMillis(200), Duration.ZERO))
+              .isInstanceOf(UnavailableException.class);
+          assertThat(isOldReleased).isTrue();
+        });
   }
 
   static class ExpiredLock implements SimpleLock {
@@ -161,14 +154,13 @@ class LockProviderTest {
     application()
         .withBean(LockProvider.class, () -> old)
         .withPropertyValues("tenure.bridge.shedlock=true")
-        .run(
-            context -> {
-              SimpleLock job = lock(context, "expired", LONG, Duration.ZERO).orElseThrow();
-              assertThat(job.extend(LONG, Duration.ZERO)).isEmpty();
-              assertThat(job.extend(LONG, Duration.ZERO)).isEmpty();
-              assertThat(Fencing.isHeld()).isFalse();
-              job.unlock();
-            });
+        .run(context -> {
+          SimpleLock job = lock(context, "expired", LONG, Duration.ZERO).orElseThrow();
+          assertThat(job.extend(LONG, Duration.ZERO)).isEmpty();
+          assertThat(job.extend(LONG, Duration.ZERO)).isEmpty();
+          assertThat(Fencing.isHeld()).isFalse();
+          job.unlock();
+        });
   }
 
   record EarlyUser(LockProvider provider) implements BeanPostProcessor {}

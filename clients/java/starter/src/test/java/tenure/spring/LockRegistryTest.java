@@ -41,97 +41,89 @@ class LockRegistryTest {
   @Test
   void lockIsReentrantAndBelongsToItsThread() {
     application()
-        .run(
-            context -> {
-              Lock lock = obtain(context, "reentrant");
-              assertThat(lock.tryLock(1, TimeUnit.MILLISECONDS)).isTrue();
-              assertThat(obtain(context, "reentrant").tryLock()).isTrue();
-              assertThat(
-                      onOtherThread(
-                          () -> lock.tryLock() || lock.tryLock(50, TimeUnit.MILLISECONDS)))
-                  .isFalse();
-              onOtherThread(
-                  () -> assertThatThrownBy(lock::unlock).isInstanceOf(IllegalStateException.class));
-              lock.unlock();
-              assertThat(Fencing.token()).isEqualTo(tokenOf("reentrant"));
-              lock.unlock();
-              until(() -> isFree("reentrant"));
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "reentrant");
+          assertThat(lock.tryLock(1, TimeUnit.MILLISECONDS)).isTrue();
+          assertThat(obtain(context, "reentrant").tryLock()).isTrue();
+          assertThat(onOtherThread(() -> lock.tryLock() || lock.tryLock(50, TimeUnit.MILLISECONDS)))
+              .isFalse();
+          onOtherThread(
+              () -> assertThatThrownBy(lock::unlock).isInstanceOf(IllegalStateException.class));
+          lock.unlock();
+          assertThat(Fencing.token()).isEqualTo(tokenOf("reentrant"));
+          lock.unlock();
+          until(() -> isFree("reentrant"));
+        });
   }
 
   @Test
   void interruptedThreadLocksAndUnlocks() {
     application()
-        .run(
-            context -> {
-              Lock lock = obtain(context, "interrupted");
-              Thread.currentThread().interrupt();
-              lock.lock();
-              try {
-                assertThat(Fencing.isHeld()).isTrue();
-              } finally {
-                lock.unlock();
-              }
-              assertThatThrownBy(lock::lockInterruptibly).isInstanceOf(InterruptedException.class);
-              assertThat(isFree("interrupted")).isTrue();
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "interrupted");
+          Thread.currentThread().interrupt();
+          lock.lock();
+          try {
+            assertThat(Fencing.isHeld()).isTrue();
+          } finally {
+            lock.unlock();
+          }
+          assertThatThrownBy(lock::lockInterruptibly).isInstanceOf(InterruptedException.class);
+          assertThat(isFree("interrupted")).isTrue();
+        });
   }
 
   @Test
   void shutdownWaitsForAWaiter(Tenure other) {
     application()
-        .run(
-            context -> {
-              Lock lock = obtain(context, "contended");
-              var isStopped = new AtomicBoolean();
-              try (var lease = other.lock("contended")) {
-                var waiter = new Thread(lock::lock);
-                waiter.start();
-                until(() -> waiter.getState().name().endsWith("WAITING"));
-                context.getBean(OpenLocks.class).stop(() -> isStopped.set(true));
-                assertThat(isStopped).isFalse();
-              }
-              until(isStopped::get);
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "contended");
+          var isStopped = new AtomicBoolean();
+          try (var lease = other.lock("contended")) {
+            var waiter = new Thread(lock::lock);
+            waiter.start();
+            until(() -> waiter.getState().name().endsWith("WAITING"));
+            context.getBean(OpenLocks.class).stop(() -> isStopped.set(true));
+            assertThat(isStopped).isFalse();
+          }
+          until(isStopped::get);
+        });
   }
 
   @Test
   void lockOfADeadThreadIsReleasedAfterItsTtl() {
     application()
         .withPropertyValues("tenure.ttl=2s")
-        .run(
-            context -> {
-              assertThat(onOtherThread(() -> obtain(context, "dead").tryLock())).isTrue();
-              until(() -> isFree("dead"));
-            });
+        .run(context -> {
+          assertThat(onOtherThread(() -> obtain(context, "dead").tryLock())).isTrue();
+          until(() -> isFree("dead"));
+        });
   }
 
   @Test
   void workAfterALossIsDownAndItsUnlockThrows(TestServer server) {
     application()
-        .run(
-            context -> {
-              var lock = (DistributedLock) obtain(context, "lost");
-              lock.lock(Duration.ofSeconds(3));
-              server.stop();
-              until(() -> health(context).equals("DOWN"));
-              assertThatThrownBy(lock::tryLock).isInstanceOf(CannotAcquireLockException.class);
-              assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
-              assertThat(health(context)).isEqualTo("UP");
-              server.resume();
-            });
+        .run(context -> {
+          var lock = (DistributedLock) obtain(context, "lost");
+          lock.lock(Duration.ofSeconds(3));
+          server.stop();
+          until(() -> health(context).equals("DOWN"));
+          assertThatThrownBy(lock::tryLock).isInstanceOf(CannotAcquireLockException.class);
+          assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
+          assertThat(health(context)).isEqualTo("UP");
+          server.resume();
+        });
   }
 
   @Test
   void unlockThrowsAfterAnUnnoticedRevoke(TestServer server) {
     application()
-        .run(
-            context -> {
-              Lock lock = obtain(context, "revoked");
-              assertThat(lock.tryLock()).isTrue();
-              server.lose("revoked");
-              assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "revoked");
+          assertThat(lock.tryLock()).isTrue();
+          server.lose("revoked");
+          assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
+        });
   }
 
   @Test
@@ -139,42 +131,40 @@ class LockRegistryTest {
   void initiatorStepsDownWithinTheTtlAndLeadsAgain(TestServer server) {
     application()
         .withPropertyValues("tenure.ttl=5s")
-        .run(
-            context -> {
-              var initiator =
-                  new LockRegistryLeaderInitiator(
-                      context.getBean(LockRegistry.class), new DefaultCandidate("a", "initiator"));
-              initiator.start();
-              until(() -> initiator.getContext().isLeader());
-              server.stop();
-              long startNanos = System.nanoTime();
-              until(() -> !initiator.getContext().isLeader());
-              // Belief lasts about 4.4 s.
-              assertThat(Duration.ofNanos(System.nanoTime() - startNanos))
-                  .isLessThan(Duration.ofMillis(4_300));
-              server.resume();
-              until(() -> initiator.getContext().isLeader());
-              initiator.destroy();
-              until(() -> isFree("initiator"));
-            });
+        .run(context -> {
+          var initiator =
+              new LockRegistryLeaderInitiator(
+                  context.getBean(LockRegistry.class), new DefaultCandidate("a", "initiator"));
+          initiator.start();
+          until(() -> initiator.getContext().isLeader());
+          server.stop();
+          long startNanos = System.nanoTime();
+          until(() -> !initiator.getContext().isLeader());
+          // Belief lasts about 4.4 s.
+          assertThat(Duration.ofNanos(System.nanoTime() - startNanos))
+              .isLessThan(Duration.ofMillis(4_300));
+          server.resume();
+          until(() -> initiator.getContext().isLeader());
+          initiator.destroy();
+          until(() -> isFree("initiator"));
+        });
   }
 
   @Test
   void unlockInsideATransactionWarns(CapturedOutput log) {
     application()
-        .run(
-            context -> {
-              Lock lock = obtain(context, "account");
-              assertThat(lock.tryLock()).isTrue();
-              lock.unlock();
-              assertThat(log).doesNotContain("inside a transaction");
-              assertThat(lock.tryLock()).isTrue();
-              TransactionSynchronizationManager.initSynchronization();
-              TransactionSynchronizationManager.setActualTransactionActive(true);
-              lock.unlock();
-              TransactionSynchronizationManager.clear();
-              assertThat(log).contains("account is unlocked inside a transaction");
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "account");
+          assertThat(lock.tryLock()).isTrue();
+          lock.unlock();
+          assertThat(log).doesNotContain("inside a transaction");
+          assertThat(lock.tryLock()).isTrue();
+          TransactionSynchronizationManager.initSynchronization();
+          TransactionSynchronizationManager.setActualTransactionActive(true);
+          lock.unlock();
+          TransactionSynchronizationManager.clear();
+          assertThat(log).contains("account is unlocked inside a transaction");
+        });
   }
 
   @Test
@@ -184,17 +174,16 @@ class LockRegistryTest {
     application()
         .withBean(DefaultLockRegistry.class, () -> old)
         .withPropertyValues("tenure.bridge.lock-registry=true")
-        .run(
-            context -> {
-              Lock lock = obtain(context, "both");
-              assertThat(lock.tryLock()).isTrue();
-              assertThat(isFree("both")).isFalse();
-              assertThat(onOtherThread(() -> oldLock.tryLock())).isFalse();
-              lock.unlock();
-              assertThat(onOtherThread(() -> oldLock.tryLock())).isTrue();
-              assertThat(lock.tryLock(1, TimeUnit.MILLISECONDS)).isFalse();
-              assertThat(isFree("both")).isTrue();
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "both");
+          assertThat(lock.tryLock()).isTrue();
+          assertThat(isFree("both")).isFalse();
+          assertThat(onOtherThread(() -> oldLock.tryLock())).isFalse();
+          lock.unlock();
+          assertThat(onOtherThread(() -> oldLock.tryLock())).isTrue();
+          assertThat(lock.tryLock(1, TimeUnit.MILLISECONDS)).isFalse();
+          assertThat(isFree("both")).isTrue();
+        });
   }
 
   record TypedUser(

@@ -41,88 +41,82 @@ class OutageTest {
   void outageTimeoutEndsOnlyAWaitThroughAnOutage(TestServer server, Tenure other) {
     application()
         .withPropertyValues("tenure.registry.outage-timeout=5s")
-        .run(
-            context -> {
-              Lock lock = obtain(context, "outage");
-              try (var held = other.lock("outage")) {
-                FutureTask<Boolean> waiter = lockInThread(lock);
-                assertThatThrownBy(() -> waiter.get(7, TimeUnit.SECONDS))
-                    .isInstanceOf(TimeoutException.class);
-                server.stop();
-                assertThatThrownBy(() -> waiter.get(90, TimeUnit.SECONDS))
-                    .hasCauseInstanceOf(CannotAcquireLockException.class)
-                    .hasMessageContaining("the outage timeout is 5000 ms");
-                assertThatThrownBy(lock::lock).hasMessageContaining("nothing was sent");
-                assertThat(health(context)).isEqualTo("UP");
-                assertThat(readiness(context)).isEqualTo("UP");
-                server.resume();
-              }
-              until(
-                  () -> {
-                    try {
-                      return lockAndUnlock(lock);
-                    } catch (CannotAcquireLockException stillUnreachable) {
-                      return false;
-                    }
-                  });
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "outage");
+          try (var held = other.lock("outage")) {
+            FutureTask<Boolean> waiter = lockInThread(lock);
+            assertThatThrownBy(() -> waiter.get(7, TimeUnit.SECONDS))
+                .isInstanceOf(TimeoutException.class);
+            server.stop();
+            assertThatThrownBy(() -> waiter.get(90, TimeUnit.SECONDS))
+                .hasCauseInstanceOf(CannotAcquireLockException.class)
+                .hasMessageContaining("the outage timeout is 5000 ms");
+            assertThatThrownBy(lock::lock).hasMessageContaining("nothing was sent");
+            assertThat(health(context)).isEqualTo("UP");
+            assertThat(readiness(context)).isEqualTo("UP");
+            server.resume();
+          }
+          until(() -> {
+            try {
+              return lockAndUnlock(lock);
+            } catch (CannotAcquireLockException stillUnreachable) {
+              return false;
+            }
+          });
+        });
   }
 
   @Test
   void lockWaitsThroughAnOutageByDefault(TestServer server) {
     application()
         .withPropertyValues("tenure.request-timeout=200ms")
-        .run(
-            context -> {
-              server.stop();
-              FutureTask<Boolean> waiter = lockInThread(obtain(context, "patient"));
-              assertThatThrownBy(() -> waiter.get(3, TimeUnit.SECONDS))
-                  .isInstanceOf(TimeoutException.class);
-              server.resume();
-              assertThat(waiter.get(90, TimeUnit.SECONDS)).isTrue();
-            });
+        .run(context -> {
+          server.stop();
+          FutureTask<Boolean> waiter = lockInThread(obtain(context, "patient"));
+          assertThatThrownBy(() -> waiter.get(3, TimeUnit.SECONDS))
+              .isInstanceOf(TimeoutException.class);
+          server.resume();
+          assertThat(waiter.get(90, TimeUnit.SECONDS)).isTrue();
+        });
   }
 
   @Test
   void stopClosesTheConnectionUntilTheNextCall() {
     application()
-        .run(
-            context -> {
-              Tenure client = context.getBean(Tenure.class);
-              until(client::isConnected);
-              context.stop();
-              assertThat(client.isConnected()).isFalse();
-              // A client that had only lost its connection would be back within 250 ms.
-              var reconnect =
-                  new FutureTask<>(
-                      () -> {
-                        until(client::isConnected);
-                        return true;
-                      });
-              new Thread(reconnect).start();
-              assertThatThrownBy(() -> reconnect.get(1, TimeUnit.SECONDS))
-                  .isInstanceOf(TimeoutException.class);
-              lockAndUnlock(obtain(context, "stopped"));
-              assertThat(client.isConnected()).isTrue();
-              context.start();
-              context.stop();
-              assertThat(client.isConnected()).isFalse();
-              context.start();
-              until(client::isConnected);
-            });
+        .run(context -> {
+          Tenure client = context.getBean(Tenure.class);
+          until(client::isConnected);
+          context.stop();
+          assertThat(client.isConnected()).isFalse();
+          // A client that had only lost its connection would be back within 250 ms.
+          var reconnect =
+              new FutureTask<>(() -> {
+                until(client::isConnected);
+                return true;
+              });
+          new Thread(reconnect).start();
+          assertThatThrownBy(() -> reconnect.get(1, TimeUnit.SECONDS))
+              .isInstanceOf(TimeoutException.class);
+          lockAndUnlock(obtain(context, "stopped"));
+          assertThat(client.isConnected()).isTrue();
+          context.start();
+          context.stop();
+          assertThat(client.isConnected()).isFalse();
+          context.start();
+          until(client::isConnected);
+        });
   }
 
   @Test
   void stopKeepsTheConnectionOfAHolder() {
     application()
-        .run(
-            context -> {
-              Tenure client = context.getBean(Tenure.class);
-              try (var lease = client.lock("kept")) {
-                context.stop();
-                assertThat(client.isConnected()).isTrue();
-              }
-              assertThat(isFree("kept")).isTrue();
-            });
+        .run(context -> {
+          Tenure client = context.getBean(Tenure.class);
+          try (var lease = client.lock("kept")) {
+            context.stop();
+            assertThat(client.isConnected()).isTrue();
+          }
+          assertThat(isFree("kept")).isTrue();
+        });
   }
 }

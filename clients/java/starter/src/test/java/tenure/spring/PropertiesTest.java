@@ -30,15 +30,14 @@ class PropertiesTest {
   void propertiesReachTheClient() {
     application()
         .withPropertyValues("tenure.namespace=shop", "tenure.holder=pod-1")
-        .run(
-            context -> {
-              Tenure client = context.getBean(Tenure.class);
-              assertThat(client.namespace()).isEqualTo("shop");
-              try (var lease = client.tryLock("a").orElseThrow()) {
-                assertThat(lease.holder()).isEqualTo("pod-1");
-                assertThat(lease.ttl()).hasMinutes(1);
-              }
-            });
+        .run(context -> {
+          Tenure client = context.getBean(Tenure.class);
+          assertThat(client.namespace()).isEqualTo("shop");
+          try (var lease = client.tryLock("a").orElseThrow()) {
+            assertThat(lease.holder()).isEqualTo("pod-1");
+            assertThat(lease.ttl()).hasMinutes(1);
+          }
+        });
   }
 
   @ParameterizedTest
@@ -54,11 +53,10 @@ class PropertiesTest {
   void unknownPropertyKeepsItsValueSecret() {
     application()
         .withPropertyValues("tenure.credential=secret")
-        .run(
-            context ->
-                assertThat(context)
-                    .getFailure()
-                    .hasRootCauseMessage("unknown properties: [tenure.credential]"));
+        .run(context ->
+            assertThat(context)
+                .getFailure()
+                .hasRootCauseMessage("unknown properties: [tenure.credential]"));
   }
 
   @ParameterizedTest
@@ -72,8 +70,10 @@ class PropertiesTest {
   @Test
   void configTreeMayContainTheAccessFile(@TempDir Path secrets) throws IOException {
     Path file = secrets.resolve("tenure.json");
-    String access = "{\"endpoints\": [\"%s\"], \"namespace\": \"shop\", \"token\": \"%s\"}";
-    Files.writeString(file, access.formatted(TenureExtension.server().endpoint(), TOKEN));
+    String access =
+        "{\"endpoints\": [\"%s\"], \"namespace\": \"shop\", \"token\": \"%s\"}"
+            .formatted(TenureExtension.server().endpoint(), TOKEN);
+    Files.writeString(file, access);
     ApplicationContextRunner application =
         Applications.application()
             .withInitializer(new ConfigDataApplicationContextInitializer())
@@ -86,11 +86,8 @@ class PropertiesTest {
         context -> assertThat(context.getBean(Tenure.class).namespace()).isEqualTo("shop"));
 
     Files.writeString(secrets.resolve("tenure.prefx"), "shop/");
-    application.run(
-        context ->
-            assertThat(context)
-                .getFailure()
-                .hasRootCauseMessage("unknown properties: [tenure.prefx]"));
+    application.run(context ->
+        assertThat(context).getFailure().hasRootCauseMessage("unknown properties: [tenure.prefx]"));
   }
 
   @ParameterizedTest

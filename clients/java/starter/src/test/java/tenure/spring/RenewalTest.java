@@ -37,18 +37,17 @@ class RenewalTest {
   @Test
   void anyThreadRenewsUntilTheLoss(TestServer server) {
     application()
-        .run(
-            context -> {
-              Runnable renew = () -> registry(context).renewLock("renewed");
-              assertThatIllegalStateException().isThrownBy(renew::run);
-              Lock lock = obtain(context, "renewed");
-              assertThat(lock.tryLock()).isTrue();
-              renew.run();
-              onOtherThread(Executors.callable(renew));
-              server.lose("renewed");
-              onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
-              assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
-            });
+        .run(context -> {
+          Runnable renew = () -> registry(context).renewLock("renewed");
+          assertThatIllegalStateException().isThrownBy(renew::run);
+          Lock lock = obtain(context, "renewed");
+          assertThat(lock.tryLock()).isTrue();
+          renew.run();
+          onOtherThread(Executors.callable(renew));
+          server.lose("renewed");
+          onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
+          assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
+        });
   }
 
   /** The lease is still held, but a success would promise a whole ttl. */
@@ -56,44 +55,40 @@ class RenewalTest {
   void renewalFailsInAnOutageAndTheThreadLocksAgain(TestServer server) {
     application()
         .withPropertyValues("tenure.request-timeout=2s")
-        .run(
-            context -> {
-              Lock lock = obtain(context, "again");
-              assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
-              long first = Fencing.token();
-              server.stop();
-              assertThatIllegalStateException()
-                  .isThrownBy(() -> registry(context).renewLock("again"));
-              assertThat(Fencing.isHeld()).isFalse();
-              server.resume();
-              assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
-              assertThat(tokenOf("again")).isEqualTo(Fencing.token()).isGreaterThan(first);
-              lock.unlock();
-              until(() -> isFree("again"));
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "again");
+          assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
+          long first = Fencing.token();
+          server.stop();
+          assertThatIllegalStateException().isThrownBy(() -> registry(context).renewLock("again"));
+          assertThat(Fencing.isHeld()).isFalse();
+          server.resume();
+          assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
+          assertThat(tokenOf("again")).isEqualTo(Fencing.token()).isGreaterThan(first);
+          lock.unlock();
+          until(() -> isFree("again"));
+        });
   }
 
   @Test
   void ownerLearnsOfALossThatOnlyItsWatchdogWasTold(TestServer server) {
     application()
-        .run(
-            context -> {
-              for (String name : List.of("owner-renews", "owner-locks")) {
-                Lock lock = obtain(context, name);
-                Runnable renew = () -> registry(context).renewLock(name);
-                assertThat(lock.tryLock()).isTrue();
-                server.lose(name);
-                onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
-                if (name.equals("owner-renews")) {
-                  assertThat(onOtherThread(() -> lock.tryLock(90, TimeUnit.SECONDS))).isTrue();
-                  assertThatIllegalStateException().isThrownBy(renew::run);
-                } else {
-                  assertThatThrownBy(lock::tryLock).isInstanceOf(CannotAcquireLockException.class);
-                }
-                assertThatThrownBy(lock::unlock)
-                    .isInstanceOf(ConcurrentModificationException.class);
-              }
-            });
+        .run(context -> {
+          for (String name : List.of("owner-renews", "owner-locks")) {
+            Lock lock = obtain(context, name);
+            Runnable renew = () -> registry(context).renewLock(name);
+            assertThat(lock.tryLock()).isTrue();
+            server.lose(name);
+            onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
+            if (name.equals("owner-renews")) {
+              assertThat(onOtherThread(() -> lock.tryLock(90, TimeUnit.SECONDS))).isTrue();
+              assertThatIllegalStateException().isThrownBy(renew::run);
+            } else {
+              assertThatThrownBy(lock::tryLock).isInstanceOf(CannotAcquireLockException.class);
+            }
+            assertThatThrownBy(lock::unlock).isInstanceOf(ConcurrentModificationException.class);
+          }
+        });
   }
 
   /** The second thread's program steps down, so its lease must not be extended for ever. */
@@ -102,30 +97,28 @@ class RenewalTest {
     var second = Executors.newSingleThreadExecutor();
     application()
         .withPropertyValues("tenure.ttl=4s")
-        .run(
-            context -> {
-              Lock lock = obtain(context, "both-holds");
-              assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
-              server.lose("both-holds");
-              assertThat(second.submit(() -> lock.tryLock(90, TimeUnit.SECONDS)).get()).isTrue();
-              Runnable renew = () -> registry(context).renewLock("both-holds");
-              onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
-              until(() -> isFree("both-holds"));
-            });
+        .run(context -> {
+          Lock lock = obtain(context, "both-holds");
+          assertThat(lock.tryLock(90, TimeUnit.SECONDS)).isTrue();
+          server.lose("both-holds");
+          assertThat(second.submit(() -> lock.tryLock(90, TimeUnit.SECONDS)).get()).isTrue();
+          Runnable renew = () -> registry(context).renewLock("both-holds");
+          onOtherThread(() -> assertThatIllegalStateException().isThrownBy(renew::run));
+          until(() -> isFree("both-holds"));
+        });
     second.shutdown();
   }
 
   @Test
   void renewalBeyondTheLongestTtlFails() {
     application()
-        .run(
-            context -> {
-              assertThat(obtain(context, "capped").tryLock()).isTrue();
-              assertThatIllegalStateException()
-                  .isThrownBy(() -> registry(context).renewLock("capped", Duration.ofDays(2)));
-              assertThatThrownBy(obtain(context, "capped")::unlock)
-                  .isInstanceOf(ConcurrentModificationException.class);
-            });
+        .run(context -> {
+          assertThat(obtain(context, "capped").tryLock()).isTrue();
+          assertThatIllegalStateException()
+              .isThrownBy(() -> registry(context).renewLock("capped", Duration.ofDays(2)));
+          assertThatThrownBy(obtain(context, "capped")::unlock)
+              .isInstanceOf(ConcurrentModificationException.class);
+        });
   }
 
   /** Renews only while {@code isHeld}. */
@@ -154,43 +147,41 @@ class RenewalTest {
     application()
         .withBean(OldRegistry.class, () -> old)
         .withPropertyValues("tenure.bridge.lock-registry=true", "tenure.ttl=5s")
-        .run(
-            context -> {
-              obtain(context, "bridged").lock();
-              registry(context).renewLock("bridged");
-              old.isHeld().set(false);
-              assertThatThrownBy(() -> registry(context).renewLock("bridged"))
-                  .hasMessage("lost in the old store");
-              until(() -> isFree("bridged"));
-              assertThat(health(context)).isEqualTo("UP");
-              var isStopped = new AtomicBoolean();
-              context.getBean(OpenLocks.class).stop(() -> isStopped.set(true));
-              assertThat(isStopped).isTrue();
-            });
+        .run(context -> {
+          obtain(context, "bridged").lock();
+          registry(context).renewLock("bridged");
+          old.isHeld().set(false);
+          assertThatThrownBy(() -> registry(context).renewLock("bridged"))
+              .hasMessage("lost in the old store");
+          until(() -> isFree("bridged"));
+          assertThat(health(context)).isEqualTo("UP");
+          var isStopped = new AtomicBoolean();
+          context.getBean(OpenLocks.class).stop(() -> isStopped.set(true));
+          assertThat(isStopped).isTrue();
+        });
   }
 
   @Test
   void renewalOutlastsTheThreadAndAnOutage(TestServer server) {
     application()
-        .run(
-            context -> {
-              var lock = (DistributedLock) obtain(context, "long");
-              Duration ttl = Duration.ofSeconds(4);
-              Runnable take =
-                  () -> {
-                    lock.lock(ttl);
-                    registry(context).renewLock("long", Duration.ofMinutes(1));
-                  };
-              onOtherThread(Executors.callable(take));
-              try (var shorter = server.builder().ttl(ttl).open();
-                  var clock = shorter.lock("long-clock")) {
-                server.stop();
-                until(() -> !clock.isHeld());
-                server.resume();
-                until(() -> isFree("long-clock"));
-              }
-              registry(context).renewLock("long");
-              assertThat(isFree("long")).isFalse();
-            });
+        .run(context -> {
+          var lock = (DistributedLock) obtain(context, "long");
+          Duration ttl = Duration.ofSeconds(4);
+          Runnable take =
+              () -> {
+                lock.lock(ttl);
+                registry(context).renewLock("long", Duration.ofMinutes(1));
+              };
+          onOtherThread(Executors.callable(take));
+          try (var shorter = server.builder().ttl(ttl).open();
+              var clock = shorter.lock("long-clock")) {
+            server.stop();
+            until(() -> !clock.isHeld());
+            server.resume();
+            until(() -> isFree("long-clock"));
+          }
+          registry(context).renewLock("long");
+          assertThat(isFree("long")).isFalse();
+        });
   }
 }

@@ -77,18 +77,15 @@ class SpringToolsTest {
     application()
         .withBean(ObservationRegistry.class, () -> registry)
         .withBean(ObservedJob.class)
-        .run(
-            context -> {
-              assertThat(server.fire("observed").state()).isEqualTo("succeeded");
-              Lock lock = LockRegistryTest.obtain(context, "observed-lock");
-              try (var held = server.client().lock("observed-lock")) {
-                assertThat(lock.tryLock()).isFalse();
-              }
-              Duration limit = Duration.ofMinutes(1);
-              LockProviderTest.lock(context, "observed", limit, Duration.ZERO)
-                  .orElseThrow()
-                  .unlock();
-            });
+        .run(context -> {
+          assertThat(server.fire("observed").state()).isEqualTo("succeeded");
+          Lock lock = LockRegistryTest.obtain(context, "observed-lock");
+          try (var held = server.client().lock("observed-lock")) {
+            assertThat(lock.tryLock()).isFalse();
+          }
+          Duration limit = Duration.ofMinutes(1);
+          LockProviderTest.lock(context, "observed", limit, Duration.ZERO).orElseThrow().unlock();
+        });
     List<Observation.Context> all = recorder.stopped();
     assertThat(
             all.stream()
@@ -110,12 +107,11 @@ class SpringToolsTest {
     registry.observationConfig().observationHandler(new Recorder(List.of()));
     application()
         .withBean(ObservationRegistry.class, () -> registry)
-        .run(
-            context -> {
-              assertThatThrownBy(() -> context.getBean(Tenure.class).lock("handler"))
-                  .isInstanceOf(UnsupportedOperationException.class);
-              assertThat(Applications.isFree("handler")).isTrue();
-            });
+        .run(context -> {
+          assertThatThrownBy(() -> context.getBean(Tenure.class).lock("handler"))
+              .isInstanceOf(UnsupportedOperationException.class);
+          assertThat(Applications.isFree("handler")).isTrue();
+        });
   }
 
   @Test
@@ -123,12 +119,11 @@ class SpringToolsTest {
     application()
         .withBean(Tenure.class, () -> Mockito.mock(Tenure.class))
         .withBean(Annotated.class)
-        .run(
-            context -> {
-              assertThat(context).hasNotFailed();
-              assertThat(health(context)).isEqualTo("UP");
-              assertThat(readiness(context)).isEqualTo("UP");
-            });
+        .run(context -> {
+          assertThat(context).hasNotFailed();
+          assertThat(health(context)).isEqualTo("UP");
+          assertThat(readiness(context)).isEqualTo("UP");
+        });
   }
 
   @Test

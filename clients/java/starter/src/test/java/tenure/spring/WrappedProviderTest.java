@@ -59,14 +59,13 @@ class WrappedProviderTest {
   void applicationWrapsOurProvider(CapturedOutput log) {
     application()
         .withUserConfiguration(KeepAlive.class, Ticks.class, User.class)
-        .run(
-            context -> {
-              assertThat(context.getBean(User.class).provider())
-                  .isInstanceOf(KeepAliveLockProvider.class);
-              List<Boolean> runs = new CopyOnWriteArrayList<>();
-              context.getBean(Ticks.class).tick(() -> runs.add(Fencing.isHeld()));
-              assertThat(runs).containsExactly(true);
-            });
+        .run(context -> {
+          assertThat(context.getBean(User.class).provider())
+              .isInstanceOf(KeepAliveLockProvider.class);
+          List<Boolean> runs = new CopyOnWriteArrayList<>();
+          context.getBean(Ticks.class).tick(() -> runs.add(Fencing.isHeld()));
+          assertThat(runs).containsExactly(true);
+        });
     assertThat(log).doesNotContain("disables Tenure's");
   }
 
@@ -82,13 +81,12 @@ class WrappedProviderTest {
   void twoWrappersEndAtOurProvider() {
     application()
         .withUserConfiguration(KeepAlive.class, Outermost.class)
-        .run(
-            context -> {
-              SimpleLock job =
-                  LockProviderTest.lock(context, "twice", AT_MOST, Duration.ZERO).orElseThrow();
-              assertThat(isFree("shedlock/twice")).isFalse();
-              job.unlock();
-            });
+        .run(context -> {
+          SimpleLock job =
+              LockProviderTest.lock(context, "twice", AT_MOST, Duration.ZERO).orElseThrow();
+          assertThat(isFree("shedlock/twice")).isFalse();
+          job.unlock();
+        });
   }
 
   /** Grants every lock, and records the calls. */
@@ -117,13 +115,12 @@ class WrappedProviderTest {
   void ownProviderStillGetsAllTicks() {
     application()
         .withUserConfiguration(OldStore.class, Ticks.class, User.class)
-        .run(
-            context -> {
-              OldStore old = context.getBean(OldStore.class);
-              assertThat(context.getBean(User.class).all()).containsExactly(old);
-              context.getBean(Ticks.class).tick(() -> assertThat(Fencing.isHeld()).isFalse());
-              assertThat(old.calls).containsExactly("lock", "unlock");
-            });
+        .run(context -> {
+          OldStore old = context.getBean(OldStore.class);
+          assertThat(context.getBean(User.class).all()).containsExactly(old);
+          context.getBean(Ticks.class).tick(() -> assertThat(Fencing.isHeld()).isFalse());
+          assertThat(old.calls).containsExactly("lock", "unlock");
+        });
   }
 
   @Test
@@ -131,12 +128,11 @@ class WrappedProviderTest {
     var old = new OldStore();
     new ApplicationContextRunner()
         .withBean(OldStore.class, () -> old)
-        .run(
-            parent ->
-                application()
-                    .withParent(parent)
-                    .withUserConfiguration(Ticks.class)
-                    .run(child -> child.getBean(Ticks.class).tick(() -> {})));
+        .run(parent ->
+            application()
+                .withParent(parent)
+                .withUserConfiguration(Ticks.class)
+                .run(child -> child.getBean(Ticks.class).tick(() -> {})));
     assertThat(old.calls).containsExactly("lock", "unlock");
   }
 
@@ -154,9 +150,8 @@ class WrappedProviderTest {
               () -> configuration -> Optional.empty(),
               it -> it.setLazyInit(true))
           .withPropertyValues("tenure.bridge.shedlock=true")
-          .run(
-              context ->
-                  assertThat(context).getFailure().hasMessageContaining("ExtensibleLockProvider"));
+          .run(context ->
+              assertThat(context).getFailure().hasMessageContaining("ExtensibleLockProvider"));
     }
   }
 
@@ -180,20 +175,16 @@ class WrappedProviderTest {
         .withBean("old", ExtensibleLockProvider.class, () -> old)
         .withUserConfiguration(KeepAlive.class)
         .withPropertyValues("tenure.bridge.shedlock=true")
-        .run(
-            context -> {
-              assertThat(context.getBean("keepAlive")).isInstanceOf(KeepAliveLockProvider.class);
-              var configuration =
-                  new LockConfiguration(Instant.now(), "inside", AT_MOST, Duration.ZERO);
-              SimpleLock job =
-                  context
-                      .getBean("keepAlive", LockProvider.class)
-                      .lock(configuration)
-                      .orElseThrow();
-              assertThat(isFree("shedlock/inside")).isFalse();
-              job.unlock();
-              assertThat(old.calls).containsExactly("lock", "unlock");
-            });
+        .run(context -> {
+          assertThat(context.getBean("keepAlive")).isInstanceOf(KeepAliveLockProvider.class);
+          var configuration =
+              new LockConfiguration(Instant.now(), "inside", AT_MOST, Duration.ZERO);
+          SimpleLock job =
+              context.getBean("keepAlive", LockProvider.class).lock(configuration).orElseThrow();
+          assertThat(isFree("shedlock/inside")).isFalse();
+          job.unlock();
+          assertThat(old.calls).containsExactly("lock", "unlock");
+        });
   }
 
   @Test
@@ -204,15 +195,14 @@ class WrappedProviderTest {
     application()
         .withBean(LockProvider.class, () -> new KeepAliveLockProvider(old, scheduler))
         .withPropertyValues("tenure.bridge.shedlock=true")
-        .run(
-            context -> {
-              SimpleLock job =
-                  LockProviderTest.lock(context, "alive", AT_MOST, Duration.ZERO).orElseThrow();
-              assertThatThrownBy(() -> client.lock("shedlock/alive", AT_MOST.plusSeconds(2)))
-                  .isInstanceOf(RefusedException.class);
-              job.unlock();
-              assertThat(old.calls).startsWith("lock").endsWith("unlock");
-            });
+        .run(context -> {
+          SimpleLock job =
+              LockProviderTest.lock(context, "alive", AT_MOST, Duration.ZERO).orElseThrow();
+          assertThatThrownBy(() -> client.lock("shedlock/alive", AT_MOST.plusSeconds(2)))
+              .isInstanceOf(RefusedException.class);
+          job.unlock();
+          assertThat(old.calls).startsWith("lock").endsWith("unlock");
+        });
     scheduler.shutdownNow();
   }
 

@@ -3,7 +3,6 @@ package tenure.internal.config;
 import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.io.BufferedInputStream;
 import java.io.File;
 import java.io.FileInputStream;
 import java.io.IOException;
@@ -49,8 +48,7 @@ final class SettingFile {
     if (piped != null) {
       return piped;
     }
-    // Without the buffer, some JDKs try to seek in a pipe.
-    try (InputStream in = new BufferedInputStream(new FileInputStream(file))) {
+    try (InputStream in = new FileInputStream(file)) {
       byte[] bytes = in.readNBytes(BYTES_MAX);
       if (bytes.length == BYTES_MAX) {
         throw new IllegalArgumentException(this + " must be smaller than 4 MiB");

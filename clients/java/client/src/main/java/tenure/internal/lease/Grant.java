@@ -182,7 +182,7 @@ public final class Grant {
     if (request.isCandidate()) {
       // An event only prompts an extend, so a faulty watch cannot affect the belief.
       watch = new Call(session, Verb.WATCH, session.body(request.name()), Clock.NEVER);
-      watch.watching(this::extendNow).start(unused -> {}, this::onWatchFailure);
+      watch.watching(this::extendNow).start(_ -> {}, this::onWatchFailure);
     }
   }
 

@@ -28,7 +28,7 @@ final class Instances {
       if (DEVICE != null && DEVICE.read(bytes) == bytes.length) {
         return bytes;
       }
-    } catch (IOException ignored) {
+    } catch (IOException _) {
       // A restore from a checkpoint can close the device. A seed also comes from the system.
     }
     return new SecureRandom().generateSeed(Long.BYTES);

@@ -57,11 +57,10 @@ public final class Leases {
   /** Finds out in the background whether this client may use a name, as its first claim would. */
   public void checkName(String name) {
     Call read = new Call(session, Verb.GET, session.body(name), Clock.NEVER);
-    session.loop.post(
-        () -> {
-          checks.add(read);
-          read.start(response -> {}, failure -> onCheckFailure(name, failure));
-        });
+    session.loop.post(() -> {
+      checks.add(read);
+      read.start(response -> {}, failure -> onCheckFailure(name, failure));
+    });
   }
 
   private void onCheckFailure(String name, Failure failure) {

@@ -28,7 +28,7 @@ public final class Log {
     if (Loop.isCurrentThread()) {
       try {
         Threads.LOG.execute(() -> write(message, cause));
-      } catch (OutOfMemoryError ignored) {
+      } catch (OutOfMemoryError _) {
         // The program has used up its threads. The loop's step matters more than this message.
       }
     } else {

@@ -20,6 +20,7 @@ final class Upgrade {
   private static final int RESPONSE_BYTES_MAX = 64 << 10;
   private static final String ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
   private static final Pattern STATUS = Pattern.compile("HTTP/1\\.[01] (\\d{3})");
+  private static final String VALID_STATUS = "HTTP/1.1 101";
   private static final Pattern CHUNK = Pattern.compile("(\\p{XDigit}{1,7})[^\r]*\r\n");
 
   private final String key;
@@ -91,7 +92,9 @@ final class Upgrade {
     if (line.lookingAt()) {
       return Integer.parseInt(line.group(1));
     }
-    if (line.hitEnd()) {
+    // The response may be the start of a status line. If so, the rest of a valid one completes it.
+    String rest = VALID_STATUS.substring(Math.min(response.length(), VALID_STATUS.length()));
+    if (STATUS.matcher(response + rest).lookingAt()) {
       return 0;
     }
     throw new ProtocolException("it does not speak HTTP: check the port, and use https:// for TLS");

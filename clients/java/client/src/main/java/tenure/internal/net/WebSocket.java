@@ -168,7 +168,7 @@ public final class WebSocket {
         }
         write();
       }
-    } catch (IOException ignored) {
+    } catch (IOException _) {
       // The peer learns of the end from TCP instead.
     }
   }

@@ -9,7 +9,7 @@ public record TestTerm(String name, long token, Promise<Boolean> leaseEnded) imp
   /** A term that ends when {@code loss} completes. */
   public static TestTerm until(String name, long token, CompletionStage<?> loss) {
     Promise<Boolean> ended = new Promise<>();
-    var unused = loss.whenComplete((result, error) -> ended.complete(true));
+    var _ = loss.whenComplete((result, error) -> ended.complete(true));
     return new TestTerm(name, token, ended);
   }
 

@@ -24,33 +24,30 @@ class JsonTest {
 
   @Test
   void validTextsAgreeWithJackson() {
-    Fuzz.run(
-        random -> {
-          String text = text(random, 4);
-          assertEquals(jackson(text), Json.parse(text), text);
-        });
+    Fuzz.run(random -> {
+      String text = text(random, 4);
+      assertEquals(jackson(text), Json.parse(text), text);
+    });
   }
 
   @Test
   void damagedTextsAgreeWithJackson() {
-    Fuzz.run(
-        random -> {
-          String text = Fuzz.mutate(random, text(random, 2), "{}[]\",:\\u019.eE+- \t\f\0");
-          try {
-            assertEquals(jackson(text), Json.parse(text), text);
-          } catch (JsonProcessingException invalid) {
-            assertThrows(JsonException.class, () -> Json.parse(text), text);
-          }
-        });
+    Fuzz.run(random -> {
+      String text = Fuzz.mutate(random, text(random, 2), "{}[]\",:\\u019.eE+- \t\f\0");
+      try {
+        assertEquals(jackson(text), Json.parse(text), text);
+      } catch (JsonProcessingException invalid) {
+        assertThrows(JsonException.class, () -> Json.parse(text), text);
+      }
+    });
   }
 
   @Test
   void jacksonReadsWhatIsWritten() {
-    Fuzz.run(
-        random -> {
-          Object value = jackson(text(random, 4).replace("null", "0"));
-          assertEquals(value, jackson(new String(Json.write(value).getBytes(UTF_8), UTF_8)));
-        });
+    Fuzz.run(random -> {
+      Object value = jackson(text(random, 4).replace("null", "0"));
+      assertEquals(value, jackson(new String(Json.write(value).getBytes(UTF_8), UTF_8)));
+    });
   }
 
   @Test

@@ -36,14 +36,13 @@ record Peer(Socket socket) {
   /** Runs a script against a client that echoes each message, until the connection ends. */
   static Outcome exchange(ServerSocket server, Access access, Script script) throws Exception {
     FutureTask<Boolean> serving =
-        new FutureTask<>(
-            () -> {
-              try (Socket socket = server.accept()) {
-                socket.setTcpNoDelay(true);
-                script.run(new Peer(socket));
-              }
-              return true;
-            });
+        new FutureTask<>(() -> {
+          try (Socket socket = server.accept()) {
+            socket.setTcpNoDelay(true);
+            script.run(new Peer(socket));
+          }
+          return true;
+        });
     Thread thread = new Thread(serving);
     thread.setDaemon(true);
     thread.start();

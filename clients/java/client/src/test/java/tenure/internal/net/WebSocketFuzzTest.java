@@ -18,35 +18,33 @@ import tenure.internal.json.Fuzz;
 class WebSocketFuzzTest {
   @Test
   void framesSurviveSplitsAndDamage() {
-    Fuzz.run(
-        random -> {
-          List<String> sent = new ArrayList<>();
-          String stream = message(random, sent) + message(random, sent);
-          assertEquals(sent, decode(stream, random.nextInt(1, 40)));
-          String damaged = Fuzz.mutate(random, stream, "\0\1\176\177\200\201\210\211\377");
-          assertEquals(decode(damaged, 1 << 20), decode(damaged, random.nextInt(1, 40)));
-        });
+    Fuzz.run(random -> {
+      List<String> sent = new ArrayList<>();
+      String stream = message(random, sent) + message(random, sent);
+      assertEquals(sent, decode(stream, random.nextInt(1, 40)));
+      String damaged = Fuzz.mutate(random, stream, "\0\1\176\177\200\201\210\211\377");
+      assertEquals(decode(damaged, 1 << 20), decode(damaged, random.nextInt(1, 40)));
+    });
   }
 
   @Test
   void upgradesSurviveSplitsAndDamage() {
-    Fuzz.run(
-        random -> {
-          Upgrade upgrade = new Upgrade();
-          byte[] request = upgrade.request(new Endpoint(false, "localhost", 1, ""), null);
-          String accepted = Peer.acceptance(new String(request, ISO_8859_1));
-          List<String> responses =
-              List.of(
-                  accepted,
-                  "HTTP/1.1 401 No\r\nContent-Length: 24\r\n\r\n{\"error\":{\"message\":\"\"}}",
-                  "HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n");
-          String response = Fuzz.mutate(random, responses.get(random.nextInt(3)), "\r\n: 019f-");
-          if (accepts(upgrade, response, random.nextInt(1, 40))) {
-            assertTrue(response.contains(accepted.substring(accepted.lastIndexOf(' ')).strip()));
-          } else {
-            assertNotEquals(accepted, response);
-          }
-        });
+    Fuzz.run(random -> {
+      Upgrade upgrade = new Upgrade();
+      byte[] request = upgrade.request(new Endpoint(false, "localhost", 1, ""), null);
+      String accepted = Peer.acceptance(new String(request, ISO_8859_1));
+      List<String> responses =
+          List.of(
+              accepted,
+              "HTTP/1.1 401 No\r\nContent-Length: 24\r\n\r\n{\"error\":{\"message\":\"\"}}",
+              "HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n");
+      String response = Fuzz.mutate(random, responses.get(random.nextInt(3)), "\r\n: 019f-");
+      if (accepts(upgrade, response, random.nextInt(1, 40))) {
+        assertTrue(response.contains(accepted.substring(accepted.lastIndexOf(' ')).strip()));
+      } else {
+        assertNotEquals(accepted, response);
+      }
+    });
   }
 
   private static boolean accepts(Upgrade upgrade, String response, int pieceBytes) {

@@ -75,12 +75,11 @@ class WebSocketTest {
             "content-length: 31\r\n\r\n{" + fields + "}",
             "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1e\r\n" + fields + "}\r\n0\r\n\r\n")) {
       Peer.Outcome outcome =
-          exchange(
-              peer -> {
-                peer.readRequest();
-                peer.write("HTTP/1.1 401 Unauthorized\r\n" + rest);
-                assertEquals(-1, peer.socket().getInputStream().read());
-              });
+          exchange(peer -> {
+            peer.readRequest();
+            peer.write("HTTP/1.1 401 Unauthorized\r\n" + rest);
+            assertEquals(-1, peer.socket().getInputStream().read());
+          });
       UpgradeRefusedException refusal =
           assertInstanceOf(UpgradeRefusedException.class, outcome.end());
       assertEquals(401, refusal.status());
@@ -111,23 +110,21 @@ class WebSocketTest {
 
   private static void assertEndsLink(String bytes, String words) throws Exception {
     Peer.Outcome outcome =
-        exchange(
-            peer -> {
-              peer.accept();
-              peer.write(frame(0x81, "{}") + bytes);
-              peer.socket().shutdownOutput();
-              peer.socket().getInputStream().transferTo(OutputStream.nullOutputStream());
-            });
+        exchange(peer -> {
+          peer.accept();
+          peer.write(frame(0x81, "{}") + bytes);
+          peer.socket().shutdownOutput();
+          peer.socket().getInputStream().transferTo(OutputStream.nullOutputStream());
+        });
     outcome.assertEnd(words);
     assertEquals(List.of("{}"), outcome.messages());
   }
 
   private static Peer.Outcome respond(String response) throws Exception {
-    return exchange(
-        peer -> {
-          peer.readRequest();
-          peer.write(response);
-        });
+    return exchange(peer -> {
+      peer.readRequest();
+      peer.write(response);
+    });
   }
 
   private static Peer.Outcome exchange(Peer.Script script) throws Exception {

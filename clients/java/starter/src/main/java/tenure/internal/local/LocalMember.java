@@ -83,14 +83,13 @@ public final class LocalMember implements AutoCloseable {
   }
 
   private void spawn(Step step) {
-    threads.execute(
-        () -> {
-          try {
-            step.run();
-          } catch (IOException | InterruptedException e) {
-            LOG.debug("the client or the member has closed", e);
-          }
-        });
+    threads.execute(() -> {
+      try {
+        step.run();
+      } catch (IOException | InterruptedException e) {
+        LOG.debug("the client or the member has closed", e);
+      }
+    });
   }
 
   @Override

@@ -34,11 +34,10 @@ public final class Worker {
 
   public static void main(String[] arguments) throws Exception {
     // The threads of the pool and of Redisson would keep a failed worker alive.
-    Thread.setDefaultUncaughtExceptionHandler(
-        (thread, error) -> {
-          error.printStackTrace();
-          System.exit(1);
-        });
+    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+      error.printStackTrace();
+      System.exit(1);
+    });
     Library library = arguments[0].equals("tenure") ? tenure() : redisson(arguments[1]);
     int threads = Integer.parseInt(System.getenv().getOrDefault("THREADS", "1"));
     ExecutorService pool = Executors.newFixedThreadPool(threads);
