@@ -145,11 +145,9 @@ func TestFailedCallsLeaveFewGoroutinesAndSockets(t *testing.T) {
 	defer time.AfterFunc(time.Second, cancel).Stop()
 	var calls sync.WaitGroup
 	for i := range 300 {
-		calls.Add(1)
-		go func() {
-			defer calls.Done()
+		calls.Go(func() {
 			_, _ = f.TryLock(calling, fmt.Sprint(i), longTTL)
-		}()
+		})
 	}
 	calls.Wait()
 	until(t, func() bool { return runtime.NumGoroutine() < goroutinesBefore+150 && files() < filesBefore+50 })

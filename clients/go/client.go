@@ -193,12 +193,6 @@ func (c *Client) enter(ctx context.Context) (_ context.Context, leave func(), _ 
 }
 
 // spawn starts a task for which Close waits. The caller must be between enter and leave.
-func (c *Client) spawn(task func()) {
-	c.tasks.Add(1)
-	go func() {
-		defer c.tasks.Done()
-		task()
-	}()
-}
+func (c *Client) spawn(task func()) { c.tasks.Go(task) }
 
 func (c *Client) deadline() clock.Instant { return clock.Now() + c.timeout }

@@ -145,7 +145,7 @@ func parseEndpoints(list string) ([]*url.URL, error) {
 		return nil, errors.New("an endpoint contains a credential: use Config.Credential or TENURE_CREDENTIAL")
 	}
 	var endpoints []*url.URL
-	for _, text := range strings.Split(list, ",") {
+	for text := range strings.SplitSeq(list, ",") {
 		endpoint, ok := parseEndpoint(strings.TrimSpace(text))
 		if !ok {
 			return nil, fmt.Errorf("endpoint %q is malformed: write HOST:PORT, or https://HOST:PORT for TLS", text)

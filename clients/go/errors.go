@@ -100,8 +100,7 @@ func invalid(code, format string, args ...any) error {
 
 // problemOf returns the error response in err, or the zero Problem.
 func problemOf(err error) Problem {
-	var failure *Error
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*Error](err); ok {
 		return failure.Problem
 	}
 	return Problem{}

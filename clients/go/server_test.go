@@ -28,7 +28,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	for _, name := range strings.Fields("ENDPOINTS NAMESPACE HOLDER CA CERT KEY CREDENTIAL TOKEN_FILE TOKEN ACCESS_FILE TEST_SERVER") {
+	for name := range strings.FieldsSeq("ENDPOINTS NAMESPACE HOLDER CA CERT KEY CREDENTIAL TOKEN_FILE TOKEN ACCESS_FILE TEST_SERVER") {
 		os.Unsetenv("TENURE_" + name)
 	}
 	shared = start("--members=1")

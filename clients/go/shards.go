@@ -160,13 +160,7 @@ type shardAdvice struct {
 	Warnings []string
 }
 
-func (w *shardWorker) spawn(task func()) {
-	w.tasks.Add(1)
-	go func() {
-		defer w.tasks.Done()
-		task()
-	}()
-}
+func (w *shardWorker) spawn(task func()) { w.tasks.Go(task) }
 
 // end shuts the worker down. err is nil unless the call has failed.
 func (w *shardWorker) end(err error) {

@@ -1,9 +1,9 @@
 module examples
 
-go 1.23
+go 1.27
 
 require (
-	github.com/lib/pq v1.10.7
+	github.com/lib/pq v1.12.3
 	tenure v0.0.0
 )
 

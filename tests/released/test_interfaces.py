@@ -11,14 +11,12 @@ import pathlib
 import zipfile
 
 import griffe
-import pytest
 from rig import PROXIES, ROOT, run
 
 from .test_clients import GO, build_jars, extract, install_node_client, run_dependency_plugin
 
 RELEASE = "386727de"
-APIDIFF = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5"
-APIDIFF_NEEDS = "go1.26"
+APIDIFF = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
 JAPICMP = "com.github.siom79.japicmp:japicmp:0.23.1:jar:jar-with-dependencies"
 # The documented modules, and their documented names that are not in `__all__`.
 PYTHON_MODULES = {"tenure": ["open"], "tenure.sync": ["open"], "tenure.testing": ["tenure_server"]}
@@ -44,8 +42,6 @@ def test_python(tmp_path: pathlib.Path) -> None:
 def test_go(tmp_path: pathlib.Path) -> None:
     released = extract(RELEASE, "clients/go", tmp_path)
     run(ROOT / "clients/go/run", "toolchain", env=PROXIES)  # Installs Go.
-    if APIDIFF_NEEDS not in run("go", "list", "-f", "{{context.ReleaseTags}}", "unsafe", env=GO):
-        pytest.skip(f"apidiff needs {APIDIFF_NEEDS} or later")
     online = {name: value for name, value in GO.items() if name != "GOPROXY"}
     run("go", "install", APIDIFF, env=online | PROXIES | {"GOBIN": str(tmp_path)})
     apidiff = tmp_path / "apidiff"

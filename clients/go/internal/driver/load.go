@@ -13,16 +13,14 @@ import (
 func (r request) fanOut(worker func(name string) error) response {
 	var workers sync.WaitGroup
 	for number := range r.Count {
-		workers.Add(1)
-		go func() {
-			defer workers.Done()
+		workers.Go(func() {
 			name := fmt.Sprintf("%s/%d", r.Name, number)
 			if err := worker(name); err != nil {
 				write(response{"event": r.ID, "failed": err.Error()})
 			} else {
 				write(response{"event": r.ID, "finished": name})
 			}
-		}()
+		})
 	}
 	workers.Wait()
 	return response{}

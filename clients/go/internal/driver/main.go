@@ -252,8 +252,7 @@ func (d *driver) all(ctx context.Context, r request, opts []tenure.Option) (resp
 
 func describe(err error) response {
 	result := response{"error": "refused", "code": "lost", "message": err.Error()}
-	var failure *tenure.Error
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*tenure.Error](err); ok {
 		result["code"] = failure.Code
 		switch failure.Kind {
 		case tenure.ErrUnknown:
