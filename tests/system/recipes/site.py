@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import shlex
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -38,7 +39,7 @@ class Site:
 
     def launch(self, command: str, stdin: bytes = b"") -> Machine:
         address, folder = reserve_address(self.stack), new_folder(self.stack)
-        words = command.format(address=address, port=address.split(":")[1]).split()
+        words = shlex.split(command.format(address=address, port=address.split(":")[1]))
         (folder / "stdin").write_bytes(stdin)
         with (
             (folder / "stdin").open("rb") as given,

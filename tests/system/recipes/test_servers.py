@@ -2,7 +2,6 @@
 
 import contextlib
 import signal
-import sysconfig
 import time
 from collections.abc import Iterator
 
@@ -28,7 +27,9 @@ SERVERS = {
     "--hostname=w{port} --without-mingle --without-gossip",
 }
 IN_CI = ("flask-gevent-preload", "django-gthread", "fastapi", "celery")
-UWSGI = "uwsgi --plugin=python3 --http-socket={address} --module=on_flask:app --need-app --master"
+UWSGI = "pyuwsgi --http-socket={address} --module=on_flask:app --need-app --master"
+#: With --die-on-term, a worker that is in a request exits without Python's exit hooks.
+GRACEFUL = "--hook-master-start='unix_signal:15 gracefully_kill_them_all'"
 
 
 @pytest.fixture
@@ -122,33 +123,27 @@ def test_missing_hook_is_reported(site: Site) -> None:
     assert "does not run billing/leader, billing/job" in machine.log()
 
 
-def uwsgi(options: str) -> str:
-    """Debian's uWSGI has its own interpreter, which finds the libraries of this one."""
-    return f"{UWSGI} --pythonpath={sysconfig.get_path('purelib')} {options}"
+@pytest.mark.slow
+def test_uwsgi_is_told_what_to_change(site: Site) -> None:
+    site.variables["STARTS_AT_IMPORT"] = "1"
+    machine = site.launch(UWSGI)
+    until("the message", lambda: "add --lazy-apps" in machine.log())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("options", "remedy"),
-    [("--lazy-apps", "add --enable-threads"), ("--enable-threads", "add --lazy-apps")],
-)
-def test_uwsgi_is_told_what_to_change(site: Site, options: str, remedy: str) -> None:
+@pytest.mark.parametrize("threads", [1, 2])
+def test_uwsgi_finishes_a_request_and_a_job_at_sigterm(site: Site, threads: int) -> None:
     site.variables["STARTS_AT_IMPORT"] = "1"
-    machine = site.launch(uwsgi(options))
-    until("the message", lambda: remedy in machine.log())
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("threads", ["--enable-threads", "--threads=2"])
-def test_uwsgi_finishes_a_job_at_sigterm(site: Site, threads: str) -> None:
-    site.variables["STARTS_AT_IMPORT"] = "1"
-    site.open_gate("lock")
-    machine = site.start(uwsgi(f"{threads} --lazy-apps --die-on-term"))
+    machine = site.start(f"{UWSGI} --threads={threads} --lazy-apps {GRACEFUL}")
     site.member.start()
     site.await_events("leader", 1)
     site.begin_job()
-    assert site.charge(machine, timeout=60) == 200
+    charge = site.callers.submit(site.charge, machine, timeout=60)
+    site.await_events("lock", 1)
     machine.process.terminate()
+    until("the signal", lambda: "Gracefully killing" in machine.log())
+    site.open_gate("lock")
+    assert charge.result() == 200
     site.await_events("leader", 2)
     site.open_gate("job")
     assert machine.exit_code() == 0

@@ -55,10 +55,6 @@ def check_host() -> None:
             "call service.start(worker) in the hook post_worker_init of gunicorn.conf.py"
         )
     uwsgi = _uwsgi()
-    if uwsgi is not None and not getattr(uwsgi, "has_threads", False):
-        raise RuntimeError(
-            "the service was not started, because uWSGI runs no threads: add --enable-threads"
-        )
     if uwsgi is not None and not uwsgi.worker_id() and not uwsgi.mule_id():
         raise RuntimeError(
             "the service was not started, because uWSGI forks its workers from this process: "
