@@ -1,6 +1,6 @@
 # deploy/container/build creates the same image without a container engine. It reads the settings
 # of the last stage, so keep each of them on one line.
-FROM docker.io/library/rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --profile optimized --locked --package tenure \

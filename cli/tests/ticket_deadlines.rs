@@ -61,8 +61,12 @@ fn client(member: &Server, (chain, key): (String, String)) -> Arc<ClientConfig> 
     roots.add(CertificateDer::from_pem_file(member.path("ca/client.crt")).unwrap()).unwrap();
     let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).map(Result::unwrap).collect();
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
-    let mut config =
-        ClientConfig::builder().with_root_certificates(roots).with_client_auth_cert(chain, key).unwrap();
+    let mut config = ClientConfig::builder_with_provider(input::certificate::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_client_auth_cert(chain, key)
+        .unwrap();
     config.time_provider = Arc::new(StoppedClock(UnixTime::now()));
     Arc::new(config)
 }

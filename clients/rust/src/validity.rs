@@ -90,7 +90,7 @@ impl Validity {
     /// Extends the belief, unless it has ended permanently.
     pub(crate) fn hold(&self, safe_until: Option<Instant>) {
         let Some(until) = safe_until else { return };
-        let before = self.until.fetch_update(Ordering::AcqRel, Ordering::Acquire, |old| {
+        let before = self.until.try_update(Ordering::AcqRel, Ordering::Acquire, |old| {
             (old != OVER && old < until.as_nanos()).then_some(until.as_nanos())
         });
         if before == Ok(UNCONFIRMED) {
@@ -182,7 +182,7 @@ impl Validity {
     /// first and prevents this, or has no effect.
     pub(crate) fn expire(&self, now: Instant) {
         let mut reasons = self.reasons();
-        let ended = self.until.fetch_update(Ordering::AcqRel, Ordering::Acquire, |until| {
+        let ended = self.until.try_update(Ordering::AcqRel, Ordering::Acquire, |until| {
             (until != UNCONFIRMED && until <= now.as_nanos()).then_some(OVER)
         });
         if ended.is_ok_and(|until| until != OVER) {

@@ -5,14 +5,20 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error, RootCertStore};
 
+/// The cryptography of every TLS connection.
+#[expect(deprecated, reason = "rustls deprecates ring only because it lacks post-quantum key exchange")]
+pub fn provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 /// The signature algorithms that Tenure accepts.
 pub static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
-    LazyLock::new(|| ring::default_provider().signature_verification_algorithms);
+    LazyLock::new(|| provider().signature_verification_algorithms);
 
 /// The CA bundles of Debian, Red Hat, SUSE, and Alpine or macOS.
 const SYSTEM_BUNDLES: [&str; 4] = [

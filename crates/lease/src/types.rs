@@ -189,28 +189,40 @@ macro_rules! text_type {
 
 text_type!(
     /// A namespace: 1 to 64 bytes of UTF-8.
-    Namespace, check_name, NAMESPACE_BYTES_MAX
+    Namespace,
+    check_name,
+    NAMESPACE_BYTES_MAX
 );
 text_type!(
     /// A lease's name within its namespace: 1 to 256 bytes of UTF-8.
-    Name, check_name, NAME_BYTES_MAX
+    Name,
+    check_name,
+    NAME_BYTES_MAX
 );
 text_type!(
     /// The name of a holder or claimant: an opaque string of 1 to 256 bytes of UTF-8, such as
     /// `mysql/0`.
-    Holder, check_name, NAME_BYTES_MAX
+    Holder,
+    check_name,
+    NAME_BYTES_MAX
 );
 text_type!(
     /// The owner of a pin: 1 to 256 bytes of UTF-8.
-    Entity, check_name, NAME_BYTES_MAX
+    Entity,
+    check_name,
+    NAME_BYTES_MAX
 );
 text_type!(
     /// A value that a holder publishes with its grant, such as its address: up to 1 KiB of UTF-8.
-    Value, check_length, VALUE_BYTES_MAX
+    Value,
+    check_length,
+    VALUE_BYTES_MAX
 );
 text_type!(
     /// The reason for a pin or a revoke: 0 to 256 bytes of UTF-8.
-    Reason, check_text, WHY_BYTES_MAX
+    Reason,
+    check_text,
+    WHY_BYTES_MAX
 );
 
 impl Name {

@@ -221,7 +221,8 @@ impl Table {
             let after = after.filter(|key| key.namespace == space.namespace);
             self.matching(space, filter, after, &visits).map(|lease| lease.view(&space.namespace))
         });
-        Some(leases.take(limit).collect()).filter(|_| visits.get() > 0)
+        let page = leases.take(limit).collect();
+        (visits.get() > 0).then_some(page)
     }
 
     /// The number of held leases that match.
@@ -239,7 +240,8 @@ impl Table {
             _ => self.matching(space, filter, None, &visits).filter(|lease| lease.grant.is_some()).count()
                 as u64,
         };
-        Some(spaces.map(held).sum()).filter(|_| visits.get() > 0)
+        let count = spaces.map(held).sum();
+        (visits.get() > 0).then_some(count)
     }
 
     /// The namespaces that have leases or history, in order, each with its number of held leases.

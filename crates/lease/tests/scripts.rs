@@ -18,7 +18,7 @@ mod show;
 use std::error::Error;
 use std::fmt::Write;
 
-use goldenscript::{Command as Line, Runner};
+use goldenscript::{Command as Line, Context, Runner};
 use lease::batches::{Batch, Request};
 use lease::{Filter, Outcome, Recovery, SWEEP_MAX, Table, Time, Token};
 use parse::{Args, command, key, time};
@@ -35,7 +35,9 @@ struct Script {
 }
 
 impl Runner for Script {
-    fn run(&mut self, line: &Line) -> Result<String, Box<dyn Error>> {
+    type Command = Line;
+
+    fn run(&mut self, line: &Line, _: &Context) -> Result<String, Box<dyn Error>> {
         let mut args = Args::new(line);
         let output = match line.name.as_str() {
             "begin" => {

@@ -167,7 +167,7 @@ impl Account {
             let free = pool.capacity.saturating_sub(used);
             (used < pool.limit || own < free * SLOTS_PER_FREE_SLOT).then_some(used + 1)
         };
-        if pool.used.fetch_update(Relaxed, Relaxed, add_one).is_err() {
+        if pool.used.try_update(Relaxed, Relaxed, add_one).is_err() {
             return Err(Exhausted { name: pool.name, limit: pool.limit, own });
         }
         self.used[resource as usize].fetch_add(1, Relaxed);

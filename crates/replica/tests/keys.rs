@@ -52,7 +52,7 @@ async fn follower_responds_from_the_state_that_the_write_saw() {
     let cluster = Cluster::start(3).await;
     let follower = cluster.handle(cluster.others(cluster.leader().await)[0]);
     let put = |value: u8| {
-        txn(Operation::Put { key: [b'a'].into(), value: Some([value].into()), lease: PutLease::None })
+        txn(Operation::Put { key: (*b"a").into(), value: Some([value].into()), lease: PutLease::None })
     };
     for value in 2..=4 {
         assert_eq!(outcome(&follower, &put(value)).await, Outcome::Written { revision: value.into() });

@@ -74,7 +74,7 @@ impl LogFile for FailingFile {
         self.file.write_at(offset, bytes)
     }
     fn sync_data(&self) -> io::Result<()> {
-        let left = self.left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
+        let left = self.left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
         left.map_err(|_| io::Error::from_raw_os_error(5))?;
         self.file.sync_data()
     }

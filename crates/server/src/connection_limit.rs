@@ -63,7 +63,7 @@ impl ConcurrencyLimit {
 
     fn enter_below(self: &Arc<Self>, limit: usize, is_overflow: bool) -> Option<Arc<Permit>> {
         let room = |inside| (inside < limit).then_some(inside + 1);
-        self.counter(is_overflow).fetch_update(Ordering::SeqCst, Ordering::SeqCst, room).ok()?;
+        self.counter(is_overflow).try_update(Ordering::SeqCst, Ordering::SeqCst, room).ok()?;
         Some(Arc::new(Permit {
             gate: Arc::clone(self),
             is_overflow,

@@ -213,7 +213,7 @@ impl LoadedConfig {
                 .add(certificate)
                 .map_err(|error| wrong(&files.ca, format!("not a valid CA certificate: {error}")))?;
         }
-        let mut provider = rustls::crypto::ring::default_provider();
+        let mut provider = input::certificate::provider();
         // Prefer the suite with SHA-256. Most CPUs have instructions for it, but not for SHA-384.
         provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
         let builder = ClientConfig::builder_with_provider(Arc::new(provider))

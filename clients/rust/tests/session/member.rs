@@ -32,7 +32,6 @@ impl Member {
     }
 
     /// Accepts a session as a full member does.
-    #[expect(clippy::result_large_err, reason = "the library defines the callback")]
     pub(crate) async fn accept_short(&self) -> Peer {
         let mark = |_: &Request, mut response: Response| {
             response.headers_mut().insert(wire::SHORT_SESSION_HEADER, 1.into());

@@ -12,7 +12,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::crypto::ring;
 use rustls::pki_types::CertificateDer;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, SupportedProtocolVersion};
@@ -75,7 +74,7 @@ impl Tls {
                 .with_remedy("set sslrootcert to the CA's file"));
         }
 
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(input::certificate::provider());
         let trust = roots.map(|file| {
             let lists = revocation::lists(parameters, in_home("root.crl"))?;
             Trust::new(certificates(&file)?, lists, Arc::clone(&provider)).map_err(|error| {

@@ -38,7 +38,7 @@ impl Charge {
             let taken = self
                 .pool
                 .0
-                .fetch_update(Relaxed, Relaxed, |all| Some(all + due).filter(|all| *all <= POOL_BYTES));
+                .try_update(Relaxed, Relaxed, |all| Some(all + due).filter(|all| *all <= POOL_BYTES));
             taken.map_err(|_| Error::TooManyRequests)?;
         }
         self.bytes.store(before + bytes, Relaxed);

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, RootCertStore, version};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -27,7 +26,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Transport for T {}
 /// # Errors
 /// The file is unreadable or invalid.
 pub fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(input::certificate::provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&version::TLS13])
         .map_err(|error| error.to_string())?;

@@ -17,19 +17,19 @@ impl<'a> Args<'a> {
     }
 
     pub(crate) fn key(&mut self, key: &str) -> Option<&'a str> {
-        self.0.lookup(key).map(|argument| argument.value.as_str())
+        self.0.take_key(key)
     }
 
     pub(crate) fn number(&mut self, key: &str) -> Result<Option<u64>> {
-        self.0.lookup_parse(key)
+        Ok(self.key(key).map(str::parse).transpose()?)
     }
 
     pub(crate) fn positional(&mut self) -> Result<&'a str> {
-        Ok(self.0.next_pos().map(|argument| argument.value.as_str()).ok_or("an argument is missing")?)
+        Ok(self.0.next_pos().ok_or("an argument is missing")?)
     }
 
     pub(crate) fn reject_rest(&self) -> Result<()> {
-        self.0.reject_rest()
+        self.0.reject_next()
     }
 
     fn needed(&mut self, key: &str) -> Result<&'a str> {

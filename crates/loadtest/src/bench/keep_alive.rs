@@ -139,7 +139,7 @@ impl Fleet {
         if !self.grants.borrow().is_empty() {
             return Ok(());
         }
-        for cycle in 1.. {
+        for cycle in 1..u32::MAX {
             for (turn, lease) in leases.clone().take(holder.turns()).enumerate() {
                 self.wait_until_due(lease, cycle).await;
                 match holder.extend(turn).await {

@@ -254,8 +254,8 @@ impl Checkpoint {
             | u8::from(self.purged.is_some()) << 3;
         let words =
             [vote.term, vote.node, committed.term, committed.index, purged.term, purged.index, self.next];
-        for (slot, word) in out[8..].chunks_exact_mut(8).zip(words) {
-            slot.copy_from_slice(&word.to_le_bytes());
+        for (slot, word) in out[8..].as_chunks_mut().0.iter_mut().zip(words) {
+            *slot = word.to_le_bytes();
         }
         out
     }

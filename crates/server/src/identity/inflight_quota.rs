@@ -129,7 +129,7 @@ impl InflightQuota {
     ) -> Result<Option<InflightSlot>, InflightQuotaExceeded> {
         let Some(in_flight) = self.counter(operation) else { return Ok(None) };
         let add_one = |count| if count < self.limit { Some(count + 1) } else { None };
-        match in_flight.fetch_update(Ordering::AcqRel, Ordering::Acquire, add_one) {
+        match in_flight.try_update(Ordering::AcqRel, Ordering::Acquire, add_one) {
             Ok(_) => Ok(Some(InflightSlot { quota: Arc::clone(self), operation })),
             Err(_) => Err(InflightQuotaExceeded { limit: self.limit }),
         }

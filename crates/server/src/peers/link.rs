@@ -108,7 +108,7 @@ impl TcpLink {
         }
         let cost = frame.len() + FRAME_COST;
         let room = |queued| (queued == 0 || queued + cost <= QUEUED_BYTES_MAX).then_some(queued + cost);
-        match self.queued.fetch_update(Ordering::AcqRel, Ordering::Acquire, room) {
+        match self.queued.try_update(Ordering::AcqRel, Ordering::Acquire, room) {
             Ok(_) => Ok(Reservation { queued: Arc::clone(&self.queued), cost }),
             Err(queued) => Err(SendError::never_left(format!(
                 "{queued} bytes are already queued for {}; the limit is {QUEUED_BYTES_MAX}",

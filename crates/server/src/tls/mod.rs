@@ -76,5 +76,5 @@ pub struct TlsFiles {
 
 /// The cryptography provider for all TLS configurations.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(input::certificate::provider())
 }

@@ -69,7 +69,7 @@ fn client(node: &Node, own: Option<&Path>) -> Arc<ClientConfig> {
     for ca in CertificateDer::pem_file_iter(folder(node).join("ca/client.crt")).unwrap() {
         roots.add(ca.unwrap()).unwrap();
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(input::certificate::provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.unwrap().with_root_certificates(roots);
     let Some(own) = own else { return Arc::new(config.with_no_client_auth()) };

@@ -13,7 +13,7 @@ use crate::invariants::AtMostOnce;
 pub(crate) async fn run(cluster: Cluster) {
     let key = Leases::new().other_key("attempts");
     let interval_ms = with_rng(|it| it.pick(&[150, 400, 3_000]));
-    for number in 0.. {
+    for number in 0..u64::MAX {
         sleep(with_rng(|it| it.millis(1, interval_ms))).await;
         let ids = cluster.ids();
         let Some((_, handle)) = cluster.handle_of(with_rng(|it| it.pick(&ids))) else { continue };

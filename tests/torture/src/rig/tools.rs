@@ -32,7 +32,7 @@ fn compile(source: &str, to: &Path, flags: &[&str]) -> io::Result<()> {
     let from = to.with_extension("c");
     fs::write(&from, source)?;
     let (from, to) = (from.to_string_lossy(), to.to_string_lossy());
-    run(&[&["cc", "-O1", "-Wall", "-Werror", "-o", &to, &from][..], flags].concat())
+    run(&[&["cc", "-std=c23", "-O1", "-Wall", "-Werror", "-o", &to, &from][..], flags].concat())
         .map_err(io::Error::other)?;
     Ok(())
 }

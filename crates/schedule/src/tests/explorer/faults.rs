@@ -194,7 +194,7 @@ impl World {
         let schedule = self.schedule.clone();
         let mut calls = Vec::new();
         for past in schedule.until(self.cluster.now).take(if keys == Keys::Again { 1 } else { count }) {
-            calls.push((self.next_number(), Some(past.key).filter(|_| keys != Keys::New)));
+            calls.push((self.next_number(), (keys != Keys::New).then_some(past.key)));
         }
         let again = keys == Keys::Again;
         self.request(calls.clone(), again);

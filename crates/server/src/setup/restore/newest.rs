@@ -49,7 +49,7 @@ pub fn newest_backup(folder: &Path) -> Result<(PathBuf, Duration), RebuildError>
 
 fn time_and_cluster(name: &str) -> Option<(i64, &str)> {
     let (cluster, time) = name.strip_prefix("tenure-")?.strip_suffix(".backup")?.split_once('-')?;
-    Some((time.parse().ok()?, cluster)).filter(|_| cluster.len() == 32)
+    (cluster.len() == 32).then_some((time.parse().ok()?, cluster))
 }
 
 /// `None` if the backup was not automatic, or is from a version that saved no settings.

@@ -35,13 +35,13 @@ fn locked(lease: i64, create_revision: i64) -> Observation {
 }
 
 fn entry(value: u8, mod_revision: i64) -> Arc<Entry> {
-    let (key, value) = ([b'k'].into(), [value].into());
+    let (key, value) = ((*b"k").into(), [value].into());
     let lease = Some(LeaseRef { id: 1, token: Token::from_u64(1) });
     Arc::new(Entry { key, value, create_revision: 1, mod_revision, version: 1, lease })
 }
 
 fn written(value: u8, sent: u64, revision: i64) -> Observation {
-    Observation::Written { key: [b'k'].into(), value: [value].into(), sent, revision }
+    Observation::Written { key: (*b"k").into(), value: [value].into(), sent, revision }
 }
 
 fn read(entry: Arc<Entry>, sent: u64) -> Observation {
@@ -106,7 +106,7 @@ fn write_has_its_own_revision_and_later_requests_see_it() {
 
 #[test]
 fn watch_neither_skips_nor_repeats_nor_reorders() {
-    let (one, all) = (|| KeyRange::one([b'k']), || KeyRange { key: [0].into(), end: [0].into() });
+    let (one, all) = (|| KeyRange::one(*b"k"), || KeyRange { key: [0].into(), end: [0].into() });
     assert_eq!(broken(&[watched(all(), &[1, 2, 3]), watched(one(), &[1, 2, 3])]), None);
     assert_eq!(broken(&[watched(one(), &[1, 3])]), None);
     for history in [
