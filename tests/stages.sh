@@ -17,39 +17,37 @@ part() { # name, needs, command
 stage quick '' quick 'the short Rust tests that need no other program'
 stage lints --ci 'lints java-lints book' 'formats, linters and type checkers; the links of the book'
 stage clippy --ci 'clippy doctests' 'clippy, and the examples in doc comments'
-stage suites --ci 'newest-python java node dashboard go' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
+stage suites --ci 'java node dashboard go' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
-stage slow --full 'properties rustdoc deny publish consumers kubelock newest-servers' 'packages, installation, services, recipes, Kubernetes'
+stage slow --full 'properties rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
 stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
 stage binaries --full builds 'the optimized binary'
 stage sweeps --full 'planted seeds fuzz' 'simulations with planted bugs and with new seeds; fuzzing'
 stage releases --full 'earlier semver' 'the binaries and Rust interfaces of releases'
 stage exclusive --full 'guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
-py='build python3-venv openssl procps'
-java='default-jdk-headless maven'
-clients="$py $java npm"
+py='build python openssl procps'
+java='jdk maven'
+clients="$py $java node"
 etcd="$py debian-archive-keyring postgresql"
-programs="$etcd $java libprotobuf-dev npm protobuf-compiler"
+programs="$etcd $java libprotobuf-dev node protobuf-compiler"
 peers="$py $java etcd-server libzookeeper-java postgresql redis-server"
-packaging="$py $java binutils ca-certificates curl dpkg-dev lintian micromamba npm strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
-browser='build chromium fonts-dejavu-core npm openssl'
-uwsgi='uwsgi-core uwsgi-plugin-python3'
+packaging="$py $java binutils ca-certificates curl dpkg-dev lintian micromamba node strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
+browser='build chromium fonts-dejavu-core node openssl'
 faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:procps'
 
 part quick '' 'cargo test --tests --no-fail-fast -- --quiet --skip slow::'
-part lints 'npm python3-venv shellcheck' lints
+part lints 'node python shellcheck' lints
 part java-lints "$java" 'clients/java/run lint'
 part book 'build mdbook' docs/build
 part clippy '' clippy
 part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
 part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
   'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
-part newest-python "$py micromamba" 'with_python 3.15 tests/pytest clients/python/tests -m "not slow"'
 part go "$py" 'in_memory clients/go/run'
-part node 'build npm openssl' 'in_memory clients/node/run'
+part node 'build node openssl' 'in_memory clients/node/run'
 part java "build $java openssl" 'in_memory clients/java/run'
 part dashboard "$browser prometheus" 'tests/monitoring/run tour'
 part torture "$faults $clients" 'install_python; torture --each 4'
@@ -61,9 +59,8 @@ part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins -
 # `just deny` also checks advisories, which needs the internet.
 part deny cargo-deny 'cargo deny check --hide-inclusion-graph licenses bans sources'
 part publish '' package_crates
-part consumers 'build npm' 'clients/node/run consumers'
+part consumers 'build node' 'clients/node/run consumers'
 part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
-part newest-servers "$py micromamba redis-server" 'with_python 3.15 tests/pytest tests/system/recipes/test_servers.py -k "not uwsgi"'
 part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build build_optimized
@@ -76,7 +73,7 @@ part planted cargo-nextest 'build_simulations; target/checked/leader_sim --plant
 # A seed that fails is printed: add it to tests/sim/regressions.
 part seeds cargo-nextest 'build_simulations; simulate $(($(date +%s) * 100000)) 25'
 part upgrade build tests/released/upgrade
-part guard 'python3-venv valgrind' 'build_optimized; tests/pytest tests/system/guard'
+part guard 'python valgrind' 'build_optimized; tests/pytest tests/system/guard'
 part java-full "build $java openssl" 'in_memory clients/java/run test -DexcludedGroups=none -Dtenure.keys=100000'
 part java-torture "$faults $py $java" 'install_python; torture --each 4 --clients rust,java'
 part sync-torture "$faults $py" 'install_python; torture --each 4 --clients rust,sync'
@@ -103,7 +100,6 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
     guard) ;; # It has a part of its own.
     etcd | peers) steps[interop]="$name.slow ${steps[interop]}" needs[$name.slow]="$programs $peers" ;;
     conformance | install | kubernetes | released) steps[slow]="$name.slow ${steps[slow]}" ;;
-    recipes) steps[slow]+=" $name.slow" needs[$name.slow]+=" $uwsgi" ;;
     *) steps[slow]+=" $name.slow" ;;
   esac
   steps[exclusive]+=" $name.exclusive"
@@ -118,7 +114,7 @@ ignore() { # groups, parts
 }
 ignore '' quick book
 ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds earlier semver fuzz planted seeds upgrade database scenarios cuts
-ignore 'pages go node java deploy' newest-{python,servers} python.{ci,slow,exclusive} sync-torture
+ignore 'pages go node java deploy' python.{ci,slow,exclusive} sync-torture
 ignore 'pages python node java deploy' go kubelock
 ignore 'pages python go java deploy' node consumers
 ignore 'pages python go node deploy' java java-full
@@ -143,7 +139,7 @@ part examples "$clients postgresql" 'tests/pytest tests/system/examples'
 part juju "$py" 'tests/pytest tests/system/juju'
 part openapi "$py" 'tests/pytest tests/system/openapi'
 part peers "$peers" 'tests/pytest tests/system/peers'
-part recipes "$py $uwsgi postgresql redis-server" 'tests/pytest tests/system/recipes'
+part recipes "$py postgresql redis-server" 'tests/pytest tests/system/recipes'
 part schedule "$clients postgresql root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
 part services "$clients" 'tests/pytest tests/system/services'
 part spring "$py $java postgresql redis-server" 'tests/pytest tests/system/spring'

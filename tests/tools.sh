@@ -6,15 +6,26 @@ declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.132 [cargo-semver-checks
 # What the user has to install.
 declare -A instructions=(
   [cargo]=https://rustup.rs
+  [python]='https://www.python.org/downloads (3.15 or later)'
+  [node]='https://nodejs.org/en/download (26 or later)'
+  [jdk]='https://adoptium.net/installation (25 or later)'
+  [maven]='https://maven.apache.org/install.html (3.10 or later)'
   [micromamba]=https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html
 )
 
-# Whether the programs or files of a Debian package are there, however they were installed.
+is_at_least() { # version, command that prints a version
+  local found
+  found=$("${@:2}" | grep -oE '[0-9]+(\.[0-9]+)*') || return
+  printf '%s\n' "$1" "${found%%$'\n'*}" | sort --version-sort --check=quiet
+}
+
+# Whether the programs or files of a package are there, however they were installed.
 has_package() {
   local PATH=$PATH:/usr/sbin
   case $1 in
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
-    python3-venv) python3 -c 'import venv, ensurepip' ;;
+    python) python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))' ;;
+    node) is_at_least 26 node --version && command -v npm ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' ;;
     libzookeeper-java) [ -e /usr/share/java/zookeeper.jar ] ;;
     fonts-dejavu-core) [ -d /usr/share/fonts/truetype/dejavu ] ;;
@@ -22,14 +33,13 @@ has_package() {
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     wine64) [ -e /usr/lib/wine/wine64 ] ;;
-    uwsgi-plugin-python3) [ -e /usr/lib/uwsgi/plugins/python3_plugin.so ] ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     libprotobuf-dev) [ -d /usr/include/google/protobuf ] ;;
     protobuf-compiler) command -v protoc ;;
     gcc) command -v cc ;;
     binutils) command -v strip ;;
-    default-jdk-headless) command -v javac ;;
-    maven) command -v mvn ;;
+    jdk) is_at_least 25 javac --version ;;
+    maven) is_at_least 3.10 mvn --version ;;
     dpkg-dev) command -v dpkg-shlibdeps ;;
     e2fsprogs) command -v mkfs.ext4 ;;
     etcd-server) command -v etcd ;;
@@ -92,14 +102,6 @@ install_tool() { # name, version
 }
 
 install_python() { tests/venv target/venv tests/requirements.txt; }
-
-# Runs a command with a version of Python from conda-forge, which gets environments of its own.
-with_python() { # version, command
-  local folder=$PWD/target/tools/python$1
-  [ -x "$folder/bin/python3" ] || install_from_conda "$folder" "python=$1"
-  "$folder/bin/python3" --version
-  TEST_PYTHON=$folder/bin/python$1 "${@:2}"
-}
 
 # Runs a command with a major version of PostgreSQL from conda-forge. The installation is temporary, and
 # outside target/: under root, PostgreSQL runs as another user, who may have no access to this folder.

@@ -84,7 +84,7 @@ class Failover:
         self.watches = contextlib.AsyncExitStack()
 
     @classmethod
-    async def prepare(cls, case: Case) -> "Failover":
+    async def prepare(cls, case: Case) -> Failover:
         failover = await asyncio.to_thread(cls, await case.new_cluster(3, variables=LIMIT))
         await case.stack.enter_async_context(failover.watches)
         for survivor in failover.survivors:

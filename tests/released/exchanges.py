@@ -7,8 +7,6 @@ In a request, `$NOW` stands for the time in Unix milliseconds. The line `vary FI
 that depend on it: until the next such line, only their types are compared.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import pathlib

@@ -1,7 +1,5 @@
 """Writes and reads the records of jobs, from format version 12 on."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import urlencode
 

@@ -1,7 +1,5 @@
 """The keys of etcd's API in the stored data, from format version 7 on."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

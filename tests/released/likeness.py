@@ -3,8 +3,6 @@
 New fields are allowed. Times, versions and messages can change, so only their types are compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

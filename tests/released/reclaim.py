@@ -1,7 +1,5 @@
 """Makes a leader reclaim keyspaces and namespaces, from format version 9 on. Each takes a minute."""
 
-from __future__ import annotations
-
 from rig import Member, until
 
 from .keys import ALL, call, put

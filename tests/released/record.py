@@ -5,8 +5,6 @@
 Record only the released version, in its own checkout, because later versions must match it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -6,8 +6,6 @@ The code destructures each struct and matches each enum under one of its paths, 
 other paths name the same type. The input is rustdoc's JSON, whose format can change with Rust.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import pathlib

@@ -1,7 +1,5 @@
 """The names of TENURE_BIN that scripts and dashboards depend on: flags, settings, metrics, routes."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -38,7 +38,7 @@ GO = {
     "GOWORK": "off",
     "PATH": f"{ROOT}/target/go/toolchain/bin:{os.environ['PATH']}",
 }
-MAVEN_DEPENDENCY = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
+MAVEN_DEPENDENCY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 
 
 def extract(commit: str, path: str, folder: pathlib.Path) -> pathlib.Path:
@@ -124,6 +124,8 @@ class CurrentClients(unittest.TestCase):
         source = self.programs / "go"
         project = shutil.copytree(source, tree / source.relative_to(ROOT))
         (tree / "clients").symlink_to(self.client("go").parent)
+        # As after a user's upgrade, this raises the program's `go` line to the client's.
+        run("go", "mod", "tidy", cwd=project, env=GO)
         run("go", "build", cwd=project, env=GO)
         self.assert_passes(project / "program")
         run("go", "test", "-count=1", "-vet=off", cwd=project, env=GO)

@@ -4,8 +4,6 @@ Inside the workspace, a moved or renamed package would go unnoticed. cli/tests/r
 programs.
 """
 
-from __future__ import annotations
-
 import pathlib
 import re
 import shutil

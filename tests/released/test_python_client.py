@@ -1,7 +1,5 @@
 """A program written against the Python client of the first release: every function with its arguments."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import unittest

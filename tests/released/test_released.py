@@ -5,8 +5,6 @@ each release's recorded requests, responses and names (see record.py). test_clie
 test_projects.py check the programs that use the client libraries.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -16,8 +16,6 @@ The archives of lone members also contain their bearer tokens. The data of forma
 has no dump and no restored state.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -7,7 +7,7 @@ import math
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from .configuration.arguments import Duration, check_work, margin_seconds, seconds
 from .configuration.namespace import DynamicNamespace
@@ -25,7 +25,6 @@ from .results import Lease
 from .runtime.cancel import CancelScope
 from .runtime.fork import Process, process
 
-Result = TypeVar("Result")
 #: Waits for the election's lease, with a value and a timeout.
 Hold = Callable[[str | None, Duration | None], Awaitable[Guard]]
 
@@ -128,13 +127,13 @@ class Election:
         lease = await self._host._channel.ask("get", namespace=self.namespace, name=self.name)
         return changes.leader_of(Lease(lease))
 
-    def observe(self) -> AsyncGenerator[Leader | None, None]:
+    def observe(self) -> AsyncGenerator[Leader | None]:
         """Yields the current leader, and then each new leader or value; None means that there is
         none. It may skip intermediate states, and continues through outages of the cluster."""
         lease = {"namespace": self.namespace, "name": self.name}
         return changes.leaders(self._host._channel, lease)
 
-    async def lead(
+    async def lead[Result](
         self,
         work: Callable[[Guard], Awaitable[Result]],
         *,

@@ -9,7 +9,7 @@ import functools
 from collections.abc import Awaitable, Callable, Iterator
 from ssl import SSLContext
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
 from .configuration import kit
 from .configuration.arguments import Duration, margin_seconds, seconds
@@ -32,8 +32,6 @@ from .scheduling.job_guard import JobGuard
 from .scheduling.occurrence import Occurrence
 from .scheduling.occurrence_start import once_for
 from .state import State
-
-Result = TypeVar("Result")
 
 
 class Lifecycle(Queries):
@@ -176,7 +174,7 @@ class Lifecycle(Queries):
                     state.takes.pop(scope).set()
         raise Unavailable(CLOSED)
 
-    async def _take_now(
+    async def _take_now[Result](
         self,
         holder: str | None,
         within: Duration,
@@ -188,7 +186,7 @@ class Lifecycle(Queries):
         with self._taking():
             return await take(await self._holder(holder, ends), ends)
 
-    async def _take_waiting(
+    async def _take_waiting[Result](
         self,
         holder: str | None,
         timeout: Duration | None,

@@ -5,13 +5,12 @@ newer server adds are available by key.
 """
 
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
-Value = TypeVar("Value", covariant=True)
 Fields = dict[str, Any]
 
 
-class Field(Generic[Value]):
+class Field[Value]:
     """An attribute that reads the key of the same name."""
 
     def __init__(self, convert: Callable[[Any], Value]) -> None:
@@ -26,7 +25,7 @@ class Field(Generic[Value]):
         return self._convert(result.get(self._name))
 
 
-def optional(convert: Callable[[Any], Value]) -> Field[Value | None]:
+def optional[Value](convert: Callable[[Any], Value]) -> Field[Value | None]:
     """A field that is None if the response lacks it."""
     return Field(lambda value: None if value is None else convert(value))
 

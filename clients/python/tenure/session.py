@@ -55,7 +55,7 @@ def connect(
     token: str | None = None,
     namespace: str | None = None,
     holder: str | None = None,
-) -> "Session":
+) -> Session:
     """A session over these members of one cluster (`HOST:PORT`), or else those in TENURE_ENDPOINTS,
     for `async with`. Entering the block connects, and raises Unavailable if no member can be
     reached. Leaving it releases what is still held.
@@ -82,7 +82,7 @@ def open(
     token: str | None = None,
     namespace: str | None = None,
     holder: str | None = None,
-) -> "Session":
+) -> Session:
     """Like `connect`, but the block starts without the cluster. Waiting calls wait for the cluster,
     and other calls try until their deadline. Raises ValueError if certificates are set, but no
     endpoint uses TLS."""
@@ -97,7 +97,7 @@ def _new_session(
     holder: str | None,
     *,
     connects_first: bool,
-) -> "Session":
+) -> Session:
     check_variable_names()
     file = access.from_environment()
     found = endpoints_of(endpoints, file)
@@ -285,7 +285,7 @@ class Session(Lifecycle):
                 holder=holder,
                 stop_margin=stop_margin,
             ).run(work)
-        except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
+        except asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit:
             raise
         except BaseException as error:
             # A service may never await this task, and would then run without its job unnoticed.

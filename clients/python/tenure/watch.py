@@ -23,7 +23,7 @@ class Event:
     detail: dict[str, Any]
 
     @staticmethod
-    def read(fields: dict[str, Any]) -> "Event":
+    def read(fields: dict[str, Any]) -> Event:
         """From the wire."""
         rest = dict(fields)
         revision, namespace, name = rest.pop("revision"), rest.pop("namespace"), rest.pop("name")

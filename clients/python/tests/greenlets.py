@@ -26,7 +26,7 @@ session = tenure.sync.connect(namespace=sys.argv[1])
 if sys.argv[1] == "late":
     with session.hold("import"):
         pass
-    # Since 3.12, Python warns a main program that forks while it has threads.
+    # Python warns a main program that forks while it has threads.
     warnings.filterwarnings("ignore", "This process .* is multi-threaded")
     if child := os.fork():
         sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import sys
 import time
 from collections.abc import Awaitable, Callable
 from unittest import mock
@@ -70,7 +69,7 @@ def work(guard):
 election.lead(work)
 """
 
-# Each `wait_for` drops a cancellation, because its task is done before the caller wakes.
+# The task of each `wait_for` is done before the caller wakes, as it often is after a pause.
 TERMINATED_IN_WAIT_FOR = """
 import asyncio, logging, signal, sys, time, tenure
 logging.disable()
@@ -113,10 +112,8 @@ class Dropped(SessionTest):
                 await asyncio.wait_for(asyncio.sleep(0.1), 60)
                 steps.append("cleaned up")
 
-        # Later versions drop no cancellation.
-        with self.assertLogs("tenure") if sys.version_info < (3, 12) else contextlib.nullcontext():
-            await election.lead(lambda _: start(loop()))
-            self.assertEqual(steps, ["cleaned up"])
+        await election.lead(lambda _: start(loop()))
+        self.assertEqual(steps, ["cleaned up"])
 
     async def test_loop_around_wait_for_stops(self) -> None:
         await self.assert_stops(lambda loop: loop)

@@ -146,7 +146,7 @@ class Elections(SessionTest):
     async def test_error_of_cancelled_work_is_logged(self) -> None:
         election = self.session.election(self.name)
 
-        async def work(_: tenure.Guard) -> None:
+        async def work(_: tenure.Guard) -> int:
             election.stop()
             try:
                 await asyncio.Future()

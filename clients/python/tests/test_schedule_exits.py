@@ -33,7 +33,7 @@ def run(server: testing.Server, stack: contextlib.ExitStack, request: pytest.Fix
     name = request.node.name
 
     def call(api: str, *steps: str, finish_within: float = 0, setup: str = "") -> list[Any]:
-        command = [sys.executable, HERE / "scheduler.py", name, api, str(finish_within), *steps]
+        command = [sys.executable, f"{HERE}/scheduler.py", name, api, str(finish_within), *steps]
         variables = os.environ | {"TENURE_ENDPOINTS": server.endpoint, "SETUP": setup}
         process = stack.enter_context(subprocess.Popen(command, env=variables))
         stack.callback(process.kill)

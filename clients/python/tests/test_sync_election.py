@@ -115,7 +115,7 @@ class SyncElections(ServerTest):
         def block() -> None:
             # Without Python code between these calls, both cancellations arrive during the second.
             call: Any = operator.call
-            list(map(call, (reader.send, reader.recv), (b"x", 1)))
+            list(map(call, (reader.send, reader.recv), (b"x", 1), strict=False))
 
         def work(_: tenure.sync.Guard) -> str:
             with contextlib.suppress(tenure.LeaseLost):

@@ -3,7 +3,6 @@
 import asyncio
 import functools
 import inspect
-import sys
 from typing import Any
 
 import pytest
@@ -40,7 +39,6 @@ def test_decorator_may_supply_arguments() -> None:
 
 
 def test_annotation_may_name_a_type_that_is_not_imported() -> None:
-    annotation = "Guard" if sys.version_info >= (3, 14) else "'Guard'"
     names: dict[str, Any] = {}
-    exec(f"def work(guard: {annotation}): pass", names)
+    exec("def work(guard: Guard): pass", names)
     check_work("lead", names["work"])

@@ -49,10 +49,8 @@ async def main(endpoint: str) -> None:
     try:
         await hold_and_fork(endpoint)
     except SystemExit:
-        # Since 3.14, `asyncio.run` never returns in a forked child, even without this client.
-        if sys.version_info >= (3, 14):
-            os._exit(0)
-        raise
+        # `asyncio.run` never returns in a forked child, even without this client.
+        os._exit(0)
 
 
 asyncio.run(main(sys.argv[1]))

@@ -151,6 +151,7 @@ async def access_file_is_followed_only_while_valid(trial: Trial) -> None:
     write(trial, await new_fields(trial) | {"endpoints": [f"https://{relay.address}"]})
     guard = await client.take("acquire")
     assert await trial.secured.held(trial.name, "prod")
+    content: Json | str | None
     for content in (revoked | {"namespace": "other"}, revoked | {"endpoints": []}, "{", None):
         if content is None:
             file.unlink()

@@ -39,7 +39,8 @@ async def start_jobs(trial: Trial, client: Caller, **options: Any) -> list[Job]:
     jobs = []
     for kind, fields in kinds_of(trial).items():
         name = f"{trial.name}/{kind}"
-        call = client.ask(name=name, **{"linger_ms": LINGER_MS} | fields | options)
+        request: dict[str, Any] = {"linger_ms": LINGER_MS} | fields | options
+        call = client.ask(name=name, **request)
         response = success(await call.response)
         markers = [] if kind == "period" else [f"{name}/for/{response['key']}"]
         jobs.append(Job(call, response["token"], [name, *markers]))

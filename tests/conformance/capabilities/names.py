@@ -103,7 +103,7 @@ def python_resolves(path: str) -> bool:
     parent_path, _, name = path.rpartition(".")
     try:
         parent = pkgutil.resolve_name(parent_path)
-    except (AttributeError, ImportError):
+    except AttributeError, ImportError:
         return False
     # The attributes of instances, and the fixture without pytest, exist only in the source.
     definition = rf"\bself\.{name} = |^    def {name}\("

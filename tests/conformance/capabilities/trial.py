@@ -50,7 +50,7 @@ def refusal(response: Json) -> str:
 class Caller:
     """One test's use of a driver. Requests that name a lease get the test's lease by default."""
 
-    def __init__(self, client: Client, trial: "Trial") -> None:
+    def __init__(self, client: Client, trial: Trial) -> None:
         self.pid, self._client, self._trial = client.pid, client, trial
         self.logged = client.logged
         self.suspend = client.suspend

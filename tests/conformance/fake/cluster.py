@@ -38,13 +38,13 @@ class Call:
         """The name of its lease or job, if it has one."""
         return str(self.body.get("report", self.body).get("name", ""))
 
-    def follows(self, earlier: "Call") -> bool:
+    def follows(self, earlier: Call) -> bool:
         """Whether a cluster treats this claim or acquire as new, and not as a retry."""
         if self.body["instance"] != earlier.body["instance"]:
             return True
         return int(self.body["seq"]) > int(earlier.body["seq"])
 
-    def repeats(self, earlier: "Call") -> bool:
+    def repeats(self, earlier: Call) -> bool:
         return all(self.body[key] == earlier.body[key] for key in ("instance", "seq"))
 
 

@@ -38,7 +38,7 @@ class Daily:
     at: datetime
 
     @staticmethod
-    def ago(minutes: int) -> "Daily":
+    def ago(minutes: int) -> Daily:
         now = datetime.now(UTC).replace(second=0, microsecond=0)
         return Daily(now - timedelta(minutes=minutes))
 

@@ -13,7 +13,7 @@ JOB = "nightly"
 
 @dataclass(frozen=True)
 class Run:
-    replica: "Replica"
+    replica: Replica
     token: str
     key: str
     scheduled_at_ms: int

@@ -16,17 +16,17 @@ import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
-Result = TypeVar("Result")
-Function = TypeVar("Function", bound=Callable[..., Any])
 THREADS_MAX = 64
 LOOP_NICENESS = -10
 
 
-def overlap(cases_max: int = sys.maxsize) -> Callable[[Function], Function]:
+def overlap[Function: Callable[..., Any]](
+    cases_max: int = sys.maxsize,
+) -> Callable[[Function], Function]:
     """Marks a test function. At most `cases_max` of its cases run at a time."""
     mark = pytest.mark.overlap(slots=asyncio.Semaphore(cases_max))
     return lambda function: pytest.mark.usefixtures("overlapping")(mark(function))
@@ -69,7 +69,7 @@ class Loop:
             os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), LOOP_NICENESS)
         self._loop.run_forever()
 
-    def run(self, work: Coroutine[Any, Any, Result]) -> Result:
+    def run[Result](self, work: Coroutine[Any, Any, Result]) -> Result:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
 

@@ -23,7 +23,7 @@ def programs() -> Path:
 
 
 class Database:
-    def __init__(self, server: "Postgres", name: str) -> None:
+    def __init__(self, server: Postgres, name: str) -> None:
         self.server = server
         self.name = name
         self.url = f"postgres://{server.superuser}@127.0.0.1:{server.port}/{name}?sslmode=disable"

@@ -4,15 +4,13 @@ import asyncio
 import inspect
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 #: Long enough for an overloaded machine.
 WAIT_SECONDS_MAX = 90
 
-Found = TypeVar("Found")
 
-
-def until(
+def until[Found](
     what: str,
     probe: Callable[[], Found | None],
     seconds: float = WAIT_SECONDS_MAX,

@@ -146,7 +146,7 @@ class Gateway:
         try:
             headers = self._headers | {"Grpc-Timeout": f"{PATIENCE}S"}
             self._connection.request("POST", route, body, headers)
-        except (BrokenPipeError, ConnectionResetError):
+        except BrokenPipeError, ConnectionResetError:
             # A server may refuse a large body, and close the connection before it has all arrived.
             was_cut = True
         response = self._connection.getresponse()
@@ -200,7 +200,7 @@ class Gateway:
         return json.dumps(spelled).encode()
 
 
-TRANSPORTS: dict[str, type[Grpc] | type[Gateway]] = {"grpc": Grpc, "json": Gateway}
+TRANSPORTS: dict[str, type[Grpc | Gateway]] = {"grpc": Grpc, "json": Gateway}
 
 
 def to_protobuf(method: str, request: Json) -> bytes:

@@ -48,7 +48,7 @@ class Arguments(Case):
         path = f"PATH={self.folder}/bin:{os.environ['PATH']}"
         result = attempt("env", path, ROOT / "deploy/prerequisites")
         output(result, code=2)
-        self.assertRegex(result.stderr, r"(?s)package npm.*package python3-venv")
+        self.assertRegex(result.stderr, r"(?s)install Node.js.*install Python")
 
 
 class Files(Case):

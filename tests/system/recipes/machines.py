@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 from rig import ROOT, TENURE_BIN, Tenure, new_folder, until
-from rig.waiting import Found
 from rig.worker import Worker
 
 RECIPES = ROOT / "examples/recipes"
@@ -80,7 +79,7 @@ class RecipeTest(unittest.TestCase):
         """The output of all machines, in the order in which they wrote it."""
         return self._stdout.read_text()
 
-    def until(self, what: str, probe: Callable[[], Found | None]) -> Found:
+    def until[Found](self, what: str, probe: Callable[[], Found | None]) -> Found:
         """Like the rig's `until`, but a timeout shows the machines' logs."""
         try:
             return until(what, probe)

@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from rig import new_folder, until
-from rig.waiting import Found
 
 from .judge import Line, Term, terms_of
 
@@ -67,7 +66,7 @@ class Replicas:
     def terms(self) -> list[Term]:
         return terms_of(list(self._lines))
 
-    def wait(self, what: str, probe: Callable[[], Found | None]) -> Found:
+    def wait[Found](self, what: str, probe: Callable[[], Found | None]) -> Found:
         """Like `until`, but fails at once if the output is wrong or a replica has exited."""
 
         def checked() -> Found | None:

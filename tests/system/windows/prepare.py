@@ -11,9 +11,9 @@ from ..install.prepare import install_from_conda, install_go
 
 CACHE = ROOT / "target/windows"
 PROGRAMS = Path(__file__).with_name("programs")
-#: The oldest supported versions, and recent ones.
-PYTHONS = ("3.11", "3.14")
-NODES = ("20", "22")
+#: The newest builds for Windows that conda-forge provides. They are older than the clients require.
+PYTHONS = ("3.14",)
+NODES = ("22",)
 #: pip evaluates markers for Linux, and would omit colorama and cffi.
 LIBRARIES = ("pytest==9.2.0", "freezegun==1.5.5", "gevent", "colorama", "cffi")
 
@@ -37,7 +37,7 @@ def install_pythons() -> None:
         target = install_runtime("python", version) / "Lib/site-packages"
         shutil.rmtree(target, ignore_errors=True)
         platform = ("--platform=win_amd64", f"--python-version={version}", "--only-binary=:all:")
-        flags = (f"--target={target}", "--no-compile")
+        flags = (f"--target={target}", "--no-compile", "--ignore-requires-python")
         run(sys.executable, "-m", "pip", "install", *platform, *flags, source, *LIBRARIES)
         # `platform` works without this module, which calls a function that Wine 8.0 lacks.
         (target / "wine.pth").write_text("import sys; sys.modules['_wmi'] = None\n")

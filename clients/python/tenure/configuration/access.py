@@ -27,7 +27,7 @@ class AccessFile:
     namespace: str | None
     token: str
 
-    def read_again(self) -> "AccessFile":
+    def read_again(self) -> AccessFile:
         """The current content. Raises ValueError if it is invalid or has another namespace."""
         if Path(self.path).is_fifo():  # A pipe has its content only once.
             return self

@@ -108,7 +108,7 @@ def check_parameters(call: str, work: object) -> None:
         return
     try:
         signature = inspect.signature(work, follow_wrapped=False)
-    except Exception:  # Since Python 3.14, this evaluates annotations, whose names may be missing.
+    except Exception:  # This evaluates annotations, whose names may be missing.
         return
     try:
         signature.bind(None)

@@ -117,7 +117,7 @@ def jwt_expiry(token: str) -> float | None:
     try:
         payload = base64.urlsafe_b64decode(token.split(".")[1] + "==")
         return float(json.loads(payload)["exp"])
-    except (LookupError, ValueError, TypeError, OverflowError):
+    except LookupError, ValueError, TypeError, OverflowError:
         return None
 
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import itertools
 from collections.abc import Coroutine, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from ..configuration.holder import generated
 from ..configuration.spelling import composed
@@ -16,8 +16,6 @@ from ..runtime.clock import SECOND, Clock
 from ..runtime.fork import process
 from .call import DEADLINE_SECONDS, Call
 from .failover import Links
-
-Result = TypeVar("Result")
 
 #: Stands for an omitted `ends`, because None means that a call has no deadline.
 _DEFAULT_DEADLINE = -1
@@ -101,7 +99,7 @@ class Channel:
                 self.links.rejection_listeners.remove(fail)
         raise errors[0]
 
-    def spawn(self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+    def spawn[Result](self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
         """Starts one of the background `tasks`."""
         task = asyncio.create_task(work)
         self.tasks.add(task)

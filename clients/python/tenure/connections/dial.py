@@ -8,14 +8,12 @@ import asyncio
 import ipaddress
 import socket
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ..runtime import timers
 from ..runtime.fork import guard
 from ..runtime.native import original
 from ..runtime.refresh import Refreshed
-
-Connection = TypeVar("Connection")
 
 
 class _UnreachableError(OSError):
@@ -63,7 +61,7 @@ def _starting_after(used: Any, found: list[Any]) -> list[Any]:
     return sorted(found, key=lambda one: (one[0] != used[0], one[4] <= used[4], one[4]))
 
 
-async def dial(
+async def dial[Connection](
     addresses: list[Any],
     within: float,
     handshake: Callable[[socket.socket], Awaitable[Connection]],
@@ -101,7 +99,7 @@ async def dial(
     raise rejections[0] if rejections else OSError("; ".join(map(str, errors)))
 
 
-async def _attempt(
+async def _attempt[Connection](
     found: Any, handshake: Callable[[socket.socket], Awaitable[Connection]]
 ) -> Connection:
     family, kind, protocol, _, address = found

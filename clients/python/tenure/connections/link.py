@@ -70,9 +70,9 @@ class Link:
         self,
         socket: Socket,
         credentials: Credentials,
-        lost: Callable[["Link"], None],
-        going: Callable[["Link"], None],
-        silent: Callable[["Link"], None],
+        lost: Callable[[Link], None],
+        going: Callable[[Link], None],
+        silent: Callable[[Link], None],
     ) -> None:
         self.credentials = credentials
         #: How many addresses its host has; 0 for an IP address.
@@ -122,10 +122,10 @@ class Link:
         resolver: Resolver,
         credentials: Credentials,
         within: float,
-        lost: Callable[["Link"], None],
-        going: Callable[["Link"], None],
-        silent: Callable[["Link"], None],
-    ) -> "Link":
+        lost: Callable[[Link], None],
+        going: Callable[[Link], None],
+        silent: Callable[[Link], None],
+    ) -> Link:
         """Connects and waits for the member's `welcome`, for at most `within` seconds."""
         tls, token = credentials.context, credentials.token
         secured = address.startswith("https://")
@@ -361,7 +361,7 @@ class Link:
         try:
             async with timers.timeout_in_ticks(within):
                 await (await self.socket.ping())
-        except (OSError, WebSocketException):
+        except OSError, WebSocketException:
             self.abandon("no response to a ping")
 
     # The library's own pings would close a link that must stay open for a claim.
@@ -435,7 +435,7 @@ class Link:
 def _with_reason(error: InvalidStatus) -> str:
     try:
         return f"{error}: {json.loads(error.response.body)['error']['message']}"
-    except (ValueError, KeyError, TypeError):  # A proxy has responded.
+    except ValueError, KeyError, TypeError:  # A proxy has responded.
         return str(error)
 
 

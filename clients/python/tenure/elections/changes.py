@@ -24,7 +24,7 @@ def leader_of(lease: Lease) -> Leader | None:
     return Leader(held.holder, held.token, held.value) if held and held.confirmed else None
 
 
-async def leaders(channel: Channel, lease: Fields) -> AsyncGenerator[Leader | None, None]:
+async def leaders(channel: Channel, lease: Fields) -> AsyncGenerator[Leader | None]:
     """The current leader, and then each different one."""
     last: Leader | None = None
     is_first = True
@@ -93,7 +93,7 @@ def _resuming(channel: Channel) -> Iterator[None]:
 
 
 # The state, and the events after it. After a gap in the events, it starts again with the state.
-async def _changes(channel: Channel, lease: Fields) -> AsyncGenerator[Lease | Event, None]:
+async def _changes(channel: Channel, lease: Fields) -> AsyncGenerator[Lease | Event]:
     while True:
         state = await _read(channel, lease)
         yield state

@@ -83,7 +83,7 @@ class Options:
         stop_margin: Duration | None,
         restart_after: Duration,
         every: Duration | None = None,
-    ) -> "Options":
+    ) -> Options:
         """From the arguments of a call."""
         ttl = seconds("ttl", ttl)
         return Options(

@@ -3,24 +3,21 @@
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
 
 from ..guard import Guard
 from ..leases import blocks
 from ..leases.blocks import Block
 from .terms import Term, log_cancelled
 
-Result = TypeVar("Result")
 
-
-class Returned(Generic[Result]):
+class Returned[Result]:
     """The work has returned during its term. Its result can be None."""
 
     def __init__(self, result: Result) -> None:
         self.result = result
 
 
-async def run_term(
+async def run_term[Result](
     term: Term, cancelled: asyncio.Event, work: Callable[[Guard], Awaitable[Result]]
 ) -> Returned[Result] | None:
     """Runs the work to its end. Returns None after a cancellation.

@@ -248,7 +248,7 @@ class Claimer:
             if no.code not in TOO_LATE:
                 raise
             return None
-        except (Unavailable, Unknown):
+        except Unavailable, Unknown:
             if ends is not None and ends <= self.channel.clock.now():
                 raise
             return None

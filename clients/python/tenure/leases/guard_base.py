@@ -9,7 +9,7 @@ import logging
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from ..belief import Lost
 from ..outcome import LeaseLost, Refused, TenureError
@@ -20,8 +20,6 @@ from ..runtime.repeat import Repeater
 from . import blocks, threads
 from .blocks import Block
 from .grant import Grant, reported_loss
-
-Result = TypeVar("Result")
 
 _log = logging.getLogger("tenure")
 
@@ -83,7 +81,7 @@ class Holding:
             self._note_loss_seen()
         return ending
 
-    async def run(
+    async def run[Result](
         self, work: Awaitable[Result] | Callable[..., Awaitable[Result]], /, *args: Any
     ) -> Result:
         """Awaits `work`, or `work(*args)`, and returns its result. If the lease is lost, cancels
@@ -311,7 +309,7 @@ class Holding:
                 listeners.remove(listener)
 
 
-def _awaitable(
+def _awaitable[Result](
     work: Awaitable[Result] | Callable[..., Awaitable[Result]], args: tuple[Any, ...]
 ) -> Awaitable[Result]:
     started = work(*args) if callable(work) else work

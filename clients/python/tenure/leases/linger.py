@@ -28,7 +28,7 @@ POLL_SECONDS = 0.1
 #: How long the program's exit waits for the releases, in seconds.
 EXIT_SECONDS = 2.0
 
-_running: set["Linger"] = set()
+_running: set[Linger] = set()
 
 _log = logging.getLogger("tenure")
 

@@ -1,20 +1,15 @@
 """The result of a call that takes leases: a coroutine that `async with` also accepts."""
 
-import asyncio
 import functools
 import inspect
-import sys
 from collections.abc import Callable, Coroutine, Generator
 from types import TracebackType
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any
 
 from .guard_base import Holding
 
-Arguments = ParamSpec("Arguments")
-Taken = TypeVar("Taken", bound=Holding)
 
-
-class Taking(Coroutine[Any, Any, Taken], Generic[Taken]):
+class Taking[Taken: Holding](Coroutine[Any, Any, Taken]):
     """`async with session.hold(…)` means `async with await session.hold(…)`."""
 
     def __init__(self, call: Coroutine[Any, Any, Taken]) -> None:
@@ -51,7 +46,7 @@ class Taking(Coroutine[Any, Any, Taken], Generic[Taken]):
         await self._taken.__aexit__(kind, error, trace)
 
 
-def taking(
+def taking[**Arguments, Taken: Holding](
     method: Callable[Arguments, Coroutine[Any, Any, Taken]],
 ) -> Callable[Arguments, Taking[Taken]]:
     """Lets `async with` enter the guard that an async method returns."""
@@ -61,8 +56,5 @@ def taking(
         return Taking(method(*args, **kwargs))
 
     # `unittest.mock` and frameworks must still see an async method.
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(call)
-    else:
-        vars(call)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    inspect.markcoroutinefunction(call)
     return call

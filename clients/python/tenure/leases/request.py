@@ -33,14 +33,14 @@ class Request:
         value: str | None,
         owned: bool = True,
         holder: str = "",
-    ) -> "Request":
+    ) -> Request:
         """From the arguments of a call. If the holder needs a connection, `by` adds it later."""
         if isinstance(name, list | set):
             raise TypeError(f"name is {name!r}: give one string, or use hold_all or claim_all")
         ttl_ms = round(seconds("ttl", ttl) * 1_000)
         return Request(nfc(namespace), nfc(name), nfc(holder), ttl_ms, value, owned=owned)
 
-    def by(self, holder: str) -> "Request":
+    def by(self, holder: str) -> Request:
         """The same request with this holder name."""
         return Request(**vars(self) | {"holder": nfc(holder)})
 

@@ -1,15 +1,12 @@
 """Keeps a campaign or a schedule trying through outages, cooldowns and other passing errors."""
 
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from ..connections.channel import Channel
 from ..connections.failover import pause
 from ..outcome import USAGE, NestedHold, OtherCluster, Refused, TenureError
 from ..runtime import timers
 from .grant import refusal_of
-
-Result = TypeVar("Result")
 
 #: The longest pause during a cooldown, in seconds. An operator can end a cooldown early.
 COOLDOWN_POLL_SECONDS = 5.0
@@ -23,7 +20,7 @@ def is_permanent(error: TenureError) -> bool:
     return is_refused or isinstance(error, OtherCluster | NestedHold)
 
 
-async def retry(channel: Channel, call: Callable[[], Awaitable[Result]]) -> Result | None:
+async def retry[Result](channel: Channel, call: Callable[[], Awaitable[Result]]) -> Result | None:
     """Repeats a call through every error that waiting can cure. None once the session closes."""
     links, tries = channel.links, 0
     #: The endpoints that have refused the credential in a row.

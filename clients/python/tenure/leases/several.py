@@ -65,7 +65,7 @@ async def hold_all(claimer: Claimer, requests: list[Request], timeout_at: int | 
     except Refused as no:
         if no.code not in BUSY | UNSUPPORTED:
             raise
-    except (Unavailable, Unknown):
+    except Unavailable, Unknown:
         if timeout_at is not None and not channel.until(timeout_at):
             raise
     while (guards := await _hold_in_order(claimer, requests, timeout_at)) is None:

@@ -13,15 +13,12 @@ import inspect
 import logging
 import threading
 from collections.abc import Callable, Coroutine
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any
 
 from ..outcome import LeaseLost
 from ..runtime import timers
 from . import blocks
 from .grant import Grant
-
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
 #: How long a cancelled thread may continue without a warning, in seconds.
 WARN_SECONDS = 3.0
@@ -31,7 +28,7 @@ _NOT_BLOCKING = "in_thread needs a function that is not async: pass it without c
 _log = logging.getLogger("tenure")
 
 
-def in_thread(
+def in_thread[**Arguments, Result](
     function: Callable[Arguments, Result],
 ) -> Callable[Arguments, Coroutine[Any, Any, Result]]:
     """Makes an async function that calls `function` in a new thread. Pass it to `lead`, `schedule`
@@ -62,7 +59,7 @@ def is_cancelled(grant: Grant) -> bool:
     return isinstance(thread, _Worker) and grant in thread.cancelled_grants
 
 
-class _Worker(threading.Thread, Generic[Result]):
+class _Worker[Result](threading.Thread):
     """The thread of one call. In a full pool, the work would hold its lease without running."""
 
     def __init__(self, name: str, work: Callable[[], Result]) -> None:

@@ -1,8 +1,6 @@
 """Cancels one block of a task, while the rest of the task continues."""
 
 import asyncio
-import sys
-import weakref
 from collections.abc import Callable
 from typing import Any, Self
 
@@ -13,7 +11,7 @@ class CancelScope:
     """After `cancel`, the `with` block is cancelled, and the task continues below the block.
 
     A cancellation from elsewhere passes through. `asyncio.timeout` works in the same way, but acts
-    one loop iteration later, and before Python 3.11.3 it fails in the cleanup of a cancelled task.
+    one loop iteration later.
 
     Around the program's work, `repeat` follows the cancellation, in case the work drops it.
     """
@@ -52,24 +50,3 @@ class CancelScope:
             self._repeater.close()
         is_ours = self.is_cancelled and self.task.uncancel() <= self._earlier_cancellations
         return is_ours and kind is asyncio.CancelledError
-
-
-def keep_count_exact(task: asyncio.Task[Any]) -> None:
-    """Makes `task.cancelling()` usable as a sign of the task's cancellation.
-
-    If a child fails while a TaskGroup exits, the group cancels its parent. Before Python 3.13, it
-    never withdraws that request, so a job that handles the failure would look cancelled."""
-    if sys.version_info >= (3, 13):
-        return
-    reference = weakref.ref(task)
-
-    def cancel(msg: object = None) -> bool:
-        if (own := reference()) is None or not type(own).cancel(own, msg):
-            return False
-        group = sys._getframe(1).f_locals.get("self")
-        is_parent = isinstance(group, asyncio.TaskGroup) and vars(group)["_parent_task"] is own
-        if is_parent and vars(group)["_exiting"]:
-            own.uncancel()
-        return True
-
-    task.cancel = cancel  # type: ignore[method-assign]

@@ -7,14 +7,11 @@ that waited for it could not reconnect.
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from . import native, parking, timers
 
-Value = TypeVar("Value")
 
-
-class Refreshed(Generic[Value]):
+class Refreshed[Value]:
     """The last good result of `read`, which gets the previous one. At most one read runs at a time."""
 
     def __init__(

@@ -1,12 +1,10 @@
 """Repeats a cancellation that the program's work has dropped.
 
-On Python 3.11, `asyncio.wait_for` drops a cancellation that coincides with its result, as it often
-does after a pause. A blind repeat would cut the work's cleanup short. So this module inspects the
-task, and the cancelled tasks that it waits for:
+A blind repeat would cut the work's cleanup short. So this module inspects the task, and the
+cancelled tasks that it waits for:
 
-    the task handles a CancelledError         never repeat: this is its cleanup
-    its `wait_for` has returned a result      repeat at once
-    anything else                             repeat after SWALLOWED_SECONDS, if the lease is lost
+    the task handles a CancelledError    never repeat: this is its cleanup
+    anything else                        repeat after SWALLOWED_SECONDS, if the lease is lost
 
 The last case is a swallowed cancellation, or a cleanup below the `except` clause.
 """
@@ -15,7 +13,6 @@ import asyncio
 import gc
 import logging
 from collections.abc import Callable
-from types import CoroutineType
 from typing import Any
 
 from . import native, timers
@@ -42,12 +39,8 @@ class Repeater:
 
     def __init__(self, task: Task, subject: str, is_lost: Callable[[], object]) -> None:
         self._task, self._subject, self._is_lost = task, subject, is_lost
-        #: The future that each task awaited through `wait_for` at its latest cancellation.
-        self._awaited = {one.task: one.wait_for for one in _tree(task)}
         #: When each task was first seen outside of a cleanup, since its latest cancellation.
         self._seen_at: dict[Task, float] = {}
-        #: The futures that a repeat has cancelled, in place of the tasks that await them.
-        self._cancelled: set[asyncio.Future[Any]] = set()
         self._has_logged = False
         self.close = timers.call_later(POLL_SECONDS, self._poll)
 
@@ -59,31 +52,17 @@ class Repeater:
             if not one.continues():
                 continue
             is_overdue = now - self._seen_at.setdefault(one.task, now) >= SWALLOWED_SECONDS
-            if self._has_dropped(one.task) or (is_overdue and self._is_lost()):
-                self._repeat(one)
+            if is_overdue and self._is_lost():
+                self._repeat(one.task)
         self.close = timers.call_later(POLL_SECONDS, self._poll)
 
-    def _has_dropped(self, task: Task) -> bool:
-        awaited = self._awaited.get(task)
-        # A cancelled `gather` is never `cancelled()`.
-        if awaited is None or awaited.cancelled() or getattr(awaited, "_cancel_requested", False):
-            return False
-        # A `wait_for` that has cancelled its task raises, even if that task returns a result.
-        was_cancelled = isinstance(awaited, asyncio.Task) and awaited.cancelling() > 0
-        return not was_cancelled or awaited in self._cancelled
-
-    def _repeat(self, one: "_Suspended") -> None:
+    def _repeat(self, task: Task) -> None:
         if not self._has_logged:
             self._has_logged = True
             log_repeat(self._subject)
-        del self._seen_at[one.task]
-        self._awaited |= {each.task: each.wait_for for each in _tree(one.task)}
-        # A `wait_for` cannot drop the cancellation of the future that it awaits.
-        if one.wait_for is not None and one.wait_for.cancel():
-            self._cancelled.add(one.wait_for)
-        else:
-            one.task.cancel()
-            one.task.uncancel()  # A repeat does not count as another request.
+        del self._seen_at[task]
+        task.cancel()
+        task.uncancel()  # A repeat does not count as another request.
 
 
 class _Suspended:
@@ -91,7 +70,6 @@ class _Suspended:
 
     def __init__(self, task: Task) -> None:
         self.task = task
-        self.wait_for: asyncio.Future[Any] | None = None
         self._is_cleaning_up = False
         self._waiter = getattr(task, "_fut_waiter", None)
         awaited = [self._waiter, *getattr(self._waiter, "_children", ())]
@@ -100,10 +78,6 @@ class _Suspended:
                 self._is_cleaning_up |= not all(isinstance(one, Exception) for one in chain(item))
             elif isinstance(item, asyncio.TaskGroup):
                 awaited += getattr(item, "_tasks", ())
-            elif item.cr_code is asyncio.wait_for.__code__ and item.cr_frame is not None:
-                future = item.cr_frame.f_locals.get("fut")
-                self.wait_for = future if asyncio.isfuture(future) else None
-                awaited.append(self.wait_for)
         tasks = [one for one in awaited if isinstance(one, asyncio.Task)]
         self.children = [one for one in tasks if one is not task and not one.done()]
 
@@ -128,7 +102,7 @@ def _tree(root: Task) -> list[_Suspended]:
     return list(found.values())
 
 
-# The task's coroutines, and their exceptions and task groups.
+# The exceptions and task groups of the task's coroutines.
 def _referents(task: Task) -> list[Any]:
     found: dict[int, Any] = {}
     pending: list[Any] = [task.get_coro()]
@@ -138,5 +112,5 @@ def _referents(task: Task) -> list[Any]:
             pending += gc.get_referents(item)
         found[id(item)] = item
     # `isinstance` would evaluate the program's lazy proxies.
-    kinds = (CoroutineType, BaseException, asyncio.TaskGroup)
+    kinds = (BaseException, asyncio.TaskGroup)
     return [item for item in found.values() if issubclass(type(item), kinds)]

@@ -15,13 +15,12 @@ import threading
 from collections.abc import Awaitable, Callable
 from types import FrameType
 
-from .repeat import Repeater
 from .system import register_at_fork
 
 #: The conventional exit code after SIGTERM.
 EXIT_CODE = 128 + signal.SIGTERM
 
-_open: list["Termination"] = []
+_open: list[Termination] = []
 _mask = threading.local()
 #: Called by the signal handler, in the main thread. Set while a session of `tenure.sync` is open.
 #: Returns whether the main thread must exit now.
@@ -75,7 +74,6 @@ class Termination:
             self._task = self._loop.create_task(self._leave())
         else:
             self._task.cancel()
-            Repeater(self._task, "the task that SIGTERM has stopped", is_lost=lambda: False)
         self._task.add_done_callback(_retrieve)
 
     async def _leave(self) -> None:

@@ -19,7 +19,6 @@ from ..leases.grant import Grant, cooldown_fields
 from ..outcome import Interrupted, LeaseLost, TenureError
 from ..results import Fields
 from ..runtime import timers
-from ..runtime.cancel import keep_count_exact
 from ..runtime.clock import SECOND
 from ..runtime.signals import is_clean_exit
 from .period import Period
@@ -161,7 +160,6 @@ class JobGuard(Guard):
 
     def _follow_task(self) -> None:
         if isinstance(task := blocks.caller(), asyncio.Task):
-            keep_count_exact(task)
             self._tasks.setdefault(task, task.cancelling())
 
     def _check_task(self) -> None:

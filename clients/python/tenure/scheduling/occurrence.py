@@ -40,7 +40,7 @@ class Unit:
     calendar_format: str | None = None
 
     @staticmethod
-    def of(unit: str | Duration) -> "Unit":
+    def of(unit: str | Duration) -> Unit:
         """From the argument of a call."""
         if isinstance(unit, str):
             if unit.lower() in CALENDAR:
@@ -121,7 +121,7 @@ class Occurrence:
     @staticmethod
     def of(
         name: str, key: str, remember: Duration, at_most_once: bool, count_failures: bool
-    ) -> "Occurrence":
+    ) -> Occurrence:
         """From the arguments of a call."""
         if not isinstance(key, str):
             raise TypeError(f'key is {key!r}: give a string, such as "2026-12-26" or "v1.4"')

@@ -250,7 +250,7 @@ class Schedule:
             guard = await self._session._take_occurrence(
                 self._new_request(), occurrence, self._holder, timeout, self._margin
             )
-        except (Done, Skipped):
+        except Done, Skipped:
             return None
         except TenureError as error:
             if is_permanent(error):

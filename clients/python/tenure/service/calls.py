@@ -32,7 +32,7 @@ def call(work: Work, guard: Guard, loop: Loop) -> None:
         started = work(guard)
         if inspect.isawaitable(started):
             AsyncCall(loop.get(), _with_recycled_connections(started), guard).run()
-    except (Exception, asyncio.CancelledError, Cancelled):
+    except Exception, asyncio.CancelledError, Cancelled:
         raise
     except BaseException as error:
         # No signal handler runs in this thread, so only a shutdown raises an exit from outside.

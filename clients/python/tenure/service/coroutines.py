@@ -9,7 +9,6 @@ import contextlib
 from collections.abc import Awaitable
 
 from ..runtime import native
-from ..runtime.cancel import keep_count_exact
 from ..sync import Cancelled, Guard, green
 from ..sync.exchange import WAKE_SECONDS
 
@@ -110,7 +109,6 @@ class AsyncCall:
 
     async def _await_work(self) -> None:
         assert self._task is not None, "`_begin` has set it"
-        keep_count_exact(self._task)
         try:
             await self._work
             if self._task.cancelling():  # A work that swallows its cancellation has not finished.

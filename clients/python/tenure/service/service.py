@@ -8,7 +8,7 @@ import time
 import weakref
 from collections.abc import Callable
 from ssl import SSLContext
-from typing import Self, TypeVar
+from typing import Self
 from zoneinfo import ZoneInfo
 
 from .. import sync
@@ -37,13 +37,11 @@ from .lock import Lock, Locks
 from .replica import FINISH_SECONDS, WATCH_SECONDS, Replica
 from .tasks import Job, Leader, NewTask, Shards, Task
 
-Function = TypeVar("Function", bound=Work)
-
 ATTEMPTS = 4
 RESTART_SECONDS = 5.0
 
 #: For `tenure.testing`: the service that has last declared a job, by the job's name.
-job_owners: weakref.WeakValueDictionary[str, "Service"] = weakref.WeakValueDictionary()
+job_owners: weakref.WeakValueDictionary[str, Service] = weakref.WeakValueDictionary()
 #: For `tenure.testing`: the locks of the tests that need no server. Nothing else may add one.
 local_locks: list[Locks] = []
 
@@ -85,7 +83,7 @@ class Service:
         #: A forked child keeps its parent's replica, but never uses it.
         self._replicas: dict[Process, Replica] = {}
 
-    def leader(
+    def leader[Function: Work](
         self,
         name: str,
         *,
@@ -113,7 +111,7 @@ class Service:
         )
         return self._decorator("leader", name, new_leader)
 
-    def job(
+    def job[Function: Work](
         self,
         name: str,
         *,
@@ -155,7 +153,7 @@ class Service:
         )
         return self._decorator("job", name, new_job)
 
-    def shards(
+    def shards[Function: Work](
         self,
         name: str,
         *,
@@ -256,7 +254,7 @@ class Service:
         if (replica := self._replicas.get(process())) is not None:
             await in_thread(self._stop)(replica)
 
-    def _decorator(
+    def _decorator[Function: Work](
         self, kind: str, name: str, new_task: Callable[..., Task]
     ) -> Callable[[Function], Function]:
         if not isinstance(name, str) or not name:

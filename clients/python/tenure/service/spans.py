@@ -13,8 +13,9 @@ def span(name: str, lease: str) -> contextlib.AbstractContextManager[Any]:
     """Makes a span the current one. Its value is the span, or None without OpenTelemetry."""
     if (get_tracer := getattr(sys.modules.get("opentelemetry.trace"), "get_tracer", None)) is None:
         return _NO_SPAN
-    started: contextlib.AbstractContextManager[Any]
-    started = _tracer(get_tracer).start_as_current_span(name, attributes={"tenure.lease": lease})
+    started: contextlib.AbstractContextManager[Any] = _tracer(get_tracer).start_as_current_span(
+        name, attributes={"tenure.lease": lease}
+    )
     return started
 
 

@@ -7,7 +7,6 @@ those of `Runner.call` and of a guard's `with` block, but the caller awaits them
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from .. import guard
 from ..connections.call import DEADLINE_SECONDS
@@ -19,8 +18,6 @@ from .deadline import Deadline, wait_limit
 from .guard import Guard
 from .runner import Call, Runner
 from .session import Session
-
-Result = TypeVar("Result")
 
 
 async def hold(session: Session, name: str, ttl: float, timeout: float) -> Guard:
@@ -47,7 +44,7 @@ async def leave(held: Guard, error: BaseException | None) -> None:
     block = inner._close_block(inner._current_block())
     try:
         loss = await _call(held._runner, lambda: inner._finish(block, error), DEADLINE_SECONDS)
-    except (Unavailable, Unknown):  # As after any failed release, the grant ends at its ttl.
+    except Unavailable, Unknown:  # As after any failed release, the grant ends at its ttl.
         loss = inner._loss()
     finally:
         held._runner.leave(block)
@@ -56,7 +53,7 @@ async def leave(held: Guard, error: BaseException | None) -> None:
 
 
 # A call without `discard` is a release.
-async def _call(
+async def _call[Result](
     runner: Runner,
     work: Callable[[], Awaitable[Result]],
     limit: float,

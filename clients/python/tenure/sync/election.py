@@ -5,7 +5,6 @@ import contextlib
 import functools
 import math
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TypeVar
 
 from .. import election, guard
 from ..configuration.arguments import Duration, check_parameters
@@ -21,8 +20,6 @@ from .deadline import wait_limit
 from .guard import Guard, check_function, check_result
 from .interrupt import Interruption
 from .runner import Runner, reject_event_loop
-
-Result = TypeVar("Result")
 
 
 class Election:
@@ -75,7 +72,7 @@ class Election:
         while True:
             yield self._read(leaders.__anext__, math.inf)
 
-    def lead(
+    def lead[Result](
         self,
         work: Callable[[Guard], Result],
         *,
@@ -114,11 +111,11 @@ class Election:
         """For a liveness probe. Sends no request, and does not block."""
         return self._inner.health()
 
-    def _read(self, work: Callable[[], Awaitable[Result]], limit: float) -> Result:
+    def _read[Result](self, work: Callable[[], Awaitable[Result]], limit: float) -> Result:
         return self._runner().call(work, connects=False, is_read=True, limit=limit)
 
     # Returns the work's result in a list, which is empty after a cancellation.
-    def _serve_term(
+    def _serve_term[Result](
         self, runner: Runner, leadership: Leadership, work: Callable[[Guard], Result]
     ) -> list[Result]:
         term = None

@@ -10,11 +10,9 @@ import threading
 import weakref
 from collections.abc import Callable
 from importlib import import_module
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ..runtime.native import is_green
-
-Item = TypeVar("Item")
 
 
 class Greenlet:
@@ -81,7 +79,7 @@ def starter() -> Callable[[Callable[[], None]], None]:
     return lambda target: greenlet.soon(sys.modules["gevent"].spawn, target)
 
 
-class Mailbox(Generic[Item]):
+class Mailbox[Item]:
     """Any thread puts items, and the creator waits for them."""
 
     def __init__(self) -> None:

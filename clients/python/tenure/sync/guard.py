@@ -8,7 +8,7 @@ import math
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from datetime import timedelta
 from types import TracebackType
-from typing import ParamSpec, Self, TypeVar
+from typing import Self
 
 from .. import guard
 from ..belief import Lost
@@ -23,9 +23,6 @@ from . import green, shutdown
 from .deadline import limit_of
 from .interrupt import Interruption, cancelled_calls
 from .runner import Runner, reject_event_loop
-
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
 
 class Holding:
@@ -58,7 +55,7 @@ class Holding:
         self._wait(self._inner.wait_ending, timeout)
         return self._inner._ending()
 
-    def run(
+    def run[**Arguments, Result](
         self,
         work: Callable[Arguments, Result],
         /,
@@ -306,7 +303,7 @@ def _cancellations() -> int:
     return shutdown.is_stopping() + cancelled_calls()
 
 
-def check_result(result: Result) -> Result:
+def check_result[Result](result: Result) -> Result:
     """Rejects a coroutine. Otherwise `once` would record a job as done that has never started."""
     if inspect.iscoroutine(result):
         result.close()

@@ -28,9 +28,9 @@ WAKE_SIGNAL: int = getattr(signal, "SIGURG", 0)
 WAKE_PAUSE = 1.0
 
 #: The calls around the current code, outermost first. Some may have returned.
-_calls: ContextVar[tuple["Interruption", ...]] = ContextVar("tenure_calls", default=())
+_calls: ContextVar[tuple[Interruption, ...]] = ContextVar("tenure_calls", default=())
 #: The cancelled calls of the main thread, until their work has ended.
-_signalled: list["Interruption"] = []
+_signalled: list[Interruption] = []
 
 
 class Cancelled(BaseException):

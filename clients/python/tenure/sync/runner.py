@@ -10,7 +10,7 @@ import math
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ..connections.call import DEADLINE_SECONDS
 from ..connections.failover import CLOSED, inherited
@@ -26,8 +26,6 @@ from . import green, shutdown
 from .deadline import Deadline
 from .exchange import WAKE_SECONDS
 from .short import ShortLocks
-
-Result = TypeVar("Result")
 
 #: Above this number of waiting threads, WAKE_SECONDS grows with the square of their number. Threads
 #: that wake up together compete for the GIL, and would starve the session's thread.
@@ -51,7 +49,7 @@ class Stoppable(Protocol):
         """Cancels its work, and makes it return. Does not wait."""
 
 
-class Call(Generic[Result]):
+class Call[Result]:
     """The task of one call. Its methods run on the session's loop."""
 
     def __init__(
@@ -109,7 +107,7 @@ class Runner:
         """Whether the thread runs in a parent of this process."""
         return self._process != process()
 
-    def call(
+    def call[Result](
         self,
         work: Callable[[], Awaitable[Result]],
         *,
@@ -329,7 +327,7 @@ class Runner:
             task.cancel()
         await asyncio.gather(*rest, return_exceptions=True)
 
-    async def _serve(
+    async def _serve[Result](
         self, work: Callable[[], Awaitable[Result]], caller: threading.Thread, connects: bool
     ) -> Result:
         session = self.session

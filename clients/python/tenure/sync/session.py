@@ -8,9 +8,9 @@ import inspect
 import weakref
 from collections.abc import Awaitable, Callable
 from ssl import SSLContext
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
-from .. import guard, session, watch
+from .. import guard, session
 from ..configuration.arguments import Duration, check_parameters
 from ..configuration.namespace import DynamicNamespace
 from ..configuration.settings import Endpoints
@@ -20,6 +20,7 @@ from ..leases.guard_base import Holding
 from ..outcome import Unavailable
 from ..runtime.fork import Process, process
 from ..scheduling.schedule import Schedule
+from ..watch import Watcher as AsyncWatcher
 from .deadline import limit_of, wait_limit
 from .election import Election
 from .guard import Guard, Guards, check_function
@@ -29,10 +30,6 @@ from .shards import Shards
 from .short_call import Take, prepare
 from .watch import Watcher
 
-Arguments = ParamSpec("Arguments")
-Inner = TypeVar("Inner")
-Result = TypeVar("Result")
-
 
 def connect(
     *endpoints: Endpoints,
@@ -40,7 +37,7 @@ def connect(
     token: str | None = None,
     namespace: str | None = None,
     holder: str | None = None,
-) -> "Session":
+) -> Session:
     """A session that all threads can share. The arguments are those of `tenure.connect`.
 
     It connects at its first call or `with` block, and raises Unavailable there if no member can be
@@ -57,19 +54,19 @@ def open(
     token: str | None = None,
     namespace: str | None = None,
     holder: str | None = None,
-) -> "Session":
+) -> Session:
     """Like `connect`, but the session starts without the cluster, as with `tenure.open`."""
     inner = session.open(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
     return Session(inner)
 
 
-def _wrapped(
+def _wrapped[**Arguments, Inner, Result](
     method: Callable[Concatenate[session.Session, Arguments], Awaitable[Inner]],
-    wrap: Callable[["Session", Inner], Result],
+    wrap: Callable[[Session, Inner], Result],
     connects: bool = True,
     short_verb: str | None = None,
     is_read: bool = False,
-) -> Callable[Concatenate["Session", Arguments], Result]:
+) -> Callable[Concatenate[Session, Arguments], Result]:
     """The blocking form of a method. `wrap` converts its result. `Runner.call` describes
     `connects` and `is_read`. With `short_verb`, the call can be a short lock."""
     has_timeout = "timeout" in inspect.signature(method).parameters
@@ -79,7 +76,7 @@ def _wrapped(
             return wait_limit(options.get("timeout"))
         return limit_of(options.get("within", DEADLINE_SECONDS))
 
-    def call(self: "Session", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
+    def call(self: Session, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
         inner, runner, began = self._inner, self._runner, 0
         take: Take | None = None
         result: Any = None
@@ -112,21 +109,21 @@ def _wrapped(
                 runner.soon(discard)
             raise
 
-    # Since Python 3.12, the attributes of `method` can mark it as async.
+    # The attributes of `method` can mark it as async.
     functools.update_wrapper(call, method, updated=())
     return call
 
 
-def _read(
+def _read[**Arguments, Result](
     method: Callable[Concatenate[session.Session, Arguments], Awaitable[Result]],
-) -> Callable[Concatenate["Session", Arguments], Result]:
+) -> Callable[Concatenate[Session, Arguments], Result]:
     """The blocking form of a read whose result needs no wrapper."""
     return _wrapped(method, lambda _, result: result, is_read=True)
 
 
 def _discard(result: object, began: int) -> None:
     """Ends a watch or the grants that an interrupted caller never received."""
-    if isinstance(result, watch.Watcher):
+    if isinstance(result, AsyncWatcher):
         result.close()
     for grant in result._grants if isinstance(result, Holding) else ():
         if grant.began >= began:  # An older grant is reused, and belongs to an outer block.
@@ -160,7 +157,7 @@ class Session:
     def _wrap_guards(self, inner: guard.Guards) -> Guards:
         return Guards(self._runner, inner, [self._wrap_guard(one) for one in inner.values()])
 
-    def _wrap_watcher(self, inner: watch.Watcher) -> Watcher:
+    def _wrap_watcher(self, inner: AsyncWatcher) -> Watcher:
         return Watcher(self._runner, inner)
 
     hold = _wrapped(session.Session.hold, _wrap_guard, short_verb="acquire")

@@ -29,7 +29,7 @@ OPTIONS = {
 }
 
 
-def prepare(locks: ShortLocks, verb: str, name: object, options: Fields) -> "Take | None":
+def prepare(locks: ShortLocks, verb: str, name: object, options: Fields) -> Take | None:
     """None if the call needs the loop from its start. Sends nothing."""
     session, channel = locks.session, locks.claimer.channel
     if not isinstance(name, str) or not options.keys() <= OPTIONS[verb]:

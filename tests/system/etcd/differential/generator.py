@@ -114,21 +114,20 @@ class Generator(random.Random):
         """A method, and a request with one fault."""
         key = self.choice(KEYS)
         put, read = {"request_put": {"key": key}}, {"request_range": {"key": key}}
-        method, field, request = self.choice(
-            [
-                ("Range", "request_range", self.range(past=0) | {"key": b""}),
-                ("Put", "request_put", self.put() | {"key": b""}),
-                ("Put", "request_put", {"key": key, "value": b"1", "ignore_value": True}),
-                ("Put", "request_put", {"key": key, "lease": self.lease(), "ignore_lease": True}),
-                ("DeleteRange", "request_delete_range", self.delete() | {"key": b""}),
-                ("Txn", "request_txn", {"compare": [self.compare() | {"key": b""}]}),
-                ("Txn", "request_txn", {"success": [{}]}),
-                ("Txn", "request_txn", {"failure": [put, read, put]}),
-                ("Txn", "request_txn", {"success": [{"request_delete_range": {"key": key}}, put]}),
-                ("Txn", "request_txn", {self.choice(["success", "failure"]): [read] * 129}),
-                ("Txn", "request_txn", {"compare": [{"key": key}] * 129}),
-            ]
-        )
+        faults: list[tuple[str, str, Json]] = [
+            ("Range", "request_range", self.range(past=0) | {"key": b""}),
+            ("Put", "request_put", self.put() | {"key": b""}),
+            ("Put", "request_put", {"key": key, "value": b"1", "ignore_value": True}),
+            ("Put", "request_put", {"key": key, "lease": self.lease(), "ignore_lease": True}),
+            ("DeleteRange", "request_delete_range", self.delete() | {"key": b""}),
+            ("Txn", "request_txn", {"compare": [self.compare() | {"key": b""}]}),
+            ("Txn", "request_txn", {"success": [{}]}),
+            ("Txn", "request_txn", {"failure": [put, read, put]}),
+            ("Txn", "request_txn", {"success": [{"request_delete_range": {"key": key}}, put]}),
+            ("Txn", "request_txn", {self.choice(["success", "failure"]): [read] * 129}),
+            ("Txn", "request_txn", {"compare": [{"key": key}] * 129}),
+        ]
+        method, field, request = self.choice(faults)
         # The fault counts in a branch that is not executed, too.
         for _ in range(self.choice([0, 0, 1, 2])):
             branch = self.choice(["success", "failure"])

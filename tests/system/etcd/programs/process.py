@@ -35,7 +35,7 @@ class Setting:
 
 @dataclass(frozen=True)
 class Output:
-    process: "Process"
+    process: Process
     #: The monotonic clock when the test read it.
     at: float
     #: A line, or None if the process has exited.
@@ -115,7 +115,7 @@ class Process:
         """etcdctl prints a key as JSON. Returns the line that the other programs would print."""
         try:
             key = json.loads(line)["kvs"][0]
-        except (ValueError, LookupError):
+        except ValueError, LookupError:
             return line
         if self.program.recipe == "observe":
             return base64.b64decode(key["value"]).decode()
