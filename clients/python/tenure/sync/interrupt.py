@@ -2,9 +2,9 @@
 
 In the main thread, the handler of WAKE_SIGNAL raises the exception, which also ends a blocking call
 such as `time.sleep`. It never raises inside another signal's handler, because that signal would be
-lost. In other threads, CPython raises the exception after the current blocking call.
-A greenlet of gevent receives the exception where it waits. Windows has no such signal, so its main
-thread is treated like the others.
+lost. In other threads, CPython raises the exception after the current blocking call, or when C code
+checks for signals. A greenlet of gevent receives the exception where it waits. Windows has no such
+signal, so its main thread is treated like the others.
 """
 
 import ctypes
@@ -48,6 +48,15 @@ def raise_in(
     if thread.ident is None:
         return
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(kind))
+
+
+def _let_psycopg_cancel() -> None:
+    """psycopg can be interrupted while it waits for a statement. It cancels the statement only for
+    the exceptions in this list. Otherwise the statement would continue after the lease's release."""
+    module = sys.modules.get("psycopg.connection")
+    if kinds := getattr(module, "_INTERRUPTED", None):
+        kinds = kinds if isinstance(kinds, tuple) else (kinds,)
+        vars(module)["_INTERRUPTED"] = tuple({*kinds, Cancelled})
 
 
 def cancelled_calls() -> int:
@@ -132,6 +141,7 @@ class Interruption:
         """Raises Cancelled in the work. Only the first call does, so that cleanup can finish."""
         with self._lock:
             if self._kind is None:
+                _let_psycopg_cancel()
                 # A finalizer in Python could swallow the exception of a signal. This one is in C.
                 finalizer = functools.partial(self._drops.append, None)
                 self._kind = type("Cancelled", (Cancelled,), {"__del__": staticmethod(finalizer)})
