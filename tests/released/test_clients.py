@@ -4,8 +4,6 @@ Each program runs with this version's client, which shows that its API is unchan
 with the release's own client, which shows that the server still serves deployed programs.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pathlib

@@ -3,11 +3,10 @@
 The released programs notice a change only in the calls that they make. For Rust, see rust_types.py.
 """
 
-from __future__ import annotations
-
 import collections
 import json
 import pathlib
+import pkgutil
 import zipfile
 
 import griffe
@@ -32,10 +31,21 @@ def python_interface(client: pathlib.Path) -> griffe.Object | griffe.Alias:
     return package
 
 
+def is_moved_base(change: griffe.Breakage) -> bool:
+    """Griffe compares the paths of base classes, and does not see the aliases of moved modules."""
+    if change.kind is not griffe.BreakageKind.CLASS_REMOVED_BASE:
+        return False
+    (base,) = change.old_value
+    return issubclass(
+        pkgutil.resolve_name(change.obj.path), pkgutil.resolve_name(base.canonical_path)
+    )
+
+
 def test_python(tmp_path: pathlib.Path) -> None:
     released = python_interface(extract(RELEASE, "clients/python", tmp_path))
     current = python_interface(ROOT / "clients/python")
-    breaks = [it.explain() for it in griffe.find_breaking_changes(released, current)]
+    changes = griffe.find_breaking_changes(released, current)
+    breaks = [it.explain() for it in changes if not is_moved_base(it)]
     assert not breaks, "\n".join(breaks)
 
 

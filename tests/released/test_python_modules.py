@@ -15,8 +15,9 @@ from rig import ROOT, run
 from .test_clients import extract
 
 RELEASES = ["80e8b9d", "43a86c7", "11062400", "ead7e687", "386727de"]
-#: Internal names that 0.1.4 already lacked, and that have no successor.
+#: Internal names that have no successor.
 REMOVED = {
+    "tenure.cancel": {"keep_count_exact"},
     "tenure.clock": {"BOOTTIME", "RAW"},
     "tenure.session": {"Tasks"},
     "tenure.sync.runner": {"BLOCKS_SECONDS"},
@@ -42,11 +43,13 @@ values = [
 
 
 def defined_names(file: pathlib.Path) -> Iterator[str]:
-    """The module's own classes, functions and constants."""
+    """The module's own classes, functions and constants, without its type variables."""
     for node in ast.parse(file.read_text()).body:
         if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
             yield node.name
         elif isinstance(node, ast.Assign | ast.AnnAssign):
+            if node.value and ast.unparse(node.value).startswith(("TypeVar(", "ParamSpec(")):
+                continue
             names = (part for part in ast.walk(node) if isinstance(part, ast.Name))
             yield from (name.id for name in names if isinstance(name.ctx, ast.Store))
 
