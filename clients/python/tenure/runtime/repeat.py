@@ -1,7 +1,7 @@
 """Repeats a cancellation that the program's work has dropped.
 
-A blind repeat would cut the work's cleanup short. So this module inspects the task, and the
-cancelled tasks that it waits for:
+Work can swallow a CancelledError and continue. A blind repeat would cut the work's cleanup short.
+So this module inspects the task, and the cancelled tasks that it waits for:
 
     the task handles a CancelledError    never repeat: this is its cleanup
     anything else                        repeat after SWALLOWED_SECONDS, if the lease is lost

@@ -65,7 +65,7 @@ class Holding:
         """Calls `work` in this thread, and returns its result. If the lease is lost, raises
         Cancelled inside the work, and then LeaseLost here. Does not release the lease.
 
-        Outside the main thread, the work first finishes its current blocking call."""
+        Outside the main thread, the work usually finishes its current blocking call first."""
         reject_event_loop()
         check_function("run", work)
         inner = self._inner

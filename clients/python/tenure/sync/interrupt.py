@@ -42,6 +42,7 @@ def raise_in(
     thread: threading.Thread, kind: type[BaseException], is_due: Callable[[], bool] = lambda: True
 ) -> None:
     """Schedules an exception in another thread. A greenlet gets it only if `is_due()` holds."""
+    _let_psycopg_cancel(Cancelled if issubclass(kind, Cancelled) else kind)
     if greenlet := green.greenlets.get(thread):
         greenlet.throw(kind, is_due)
         return
@@ -50,13 +51,13 @@ def raise_in(
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(kind))
 
 
-def _let_psycopg_cancel() -> None:
+def _let_psycopg_cancel(kind: type[BaseException]) -> None:
     """psycopg can be interrupted while it waits for a statement. It cancels the statement only for
     the exceptions in this list. Otherwise the statement would continue after the lease's release."""
     module = sys.modules.get("psycopg.connection")
     if kinds := getattr(module, "_INTERRUPTED", None):
         kinds = kinds if isinstance(kinds, tuple) else (kinds,)
-        vars(module)["_INTERRUPTED"] = tuple({*kinds, Cancelled})
+        vars(module)["_INTERRUPTED"] = tuple({*kinds, kind})
 
 
 def cancelled_calls() -> int:
@@ -141,7 +142,7 @@ class Interruption:
         """Raises Cancelled in the work. Only the first call does, so that cleanup can finish."""
         with self._lock:
             if self._kind is None:
-                _let_psycopg_cancel()
+                _let_psycopg_cancel(Cancelled)
                 # A finalizer in Python could swallow the exception of a signal. This one is in C.
                 finalizer = functools.partial(self._drops.append, None)
                 self._kind = type("Cancelled", (Cancelled,), {"__del__": staticmethod(finalizer)})

@@ -101,7 +101,7 @@ def exit_if_stopping() -> None:
 def end_process_soon() -> None:
     """Does what SIGTERM does, after the main thread's end."""
     _stop_threads()
-    with contextlib.suppress(RuntimeError):  # Python 3.12.0 starts no thread at this point.
+    with contextlib.suppress(RuntimeError):  # Python starts no thread during its finalization.
         native.Thread("tenure-watchdog", _run_watchdog)
 
 
