@@ -25,7 +25,7 @@ has_package() {
   case $1 in
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
     python) python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))' ;;
-    node) is_at_least 26 node --version && command -v npm ;;
+    node) is_at_least 26 node --version && npm --version ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' ;;
     libzookeeper-java) [ -e /usr/share/java/zookeeper.jar ] ;;
     fonts-dejavu-core) [ -d /usr/share/fonts/truetype/dejavu ] ;;
@@ -33,6 +33,7 @@ has_package() {
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     wine64) [ -e /usr/lib/wine/wine64 ] ;;
+    python3-typing-extensions) /usr/bin/python3 -c 'import typing_extensions' ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     libprotobuf-dev) [ -d /usr/include/google/protobuf ] ;;
     protobuf-compiler) command -v protoc ;;
