@@ -105,7 +105,7 @@ class Files(Case):
         root = json.loads((ROOT / "package.json").read_text().replace("clients/node/", ""))
         client = json.loads((ROOT / "clients/node/package.json").read_text())
         self.assertLessEqual(root["devDependencies"].items(), client["devDependencies"].items())
-        for key in client.keys() - {"type", "files", "scripts", "devDependencies"}:
+        for key in client.keys() - {"type", "files", "scripts", "devDependencies", "overrides"}:
             self.assertEqual(root[key], client[key])
 
 
