@@ -105,6 +105,8 @@ class Files(Case):
         root = json.loads((ROOT / "package.json").read_text().replace("clients/node/", ""))
         client = json.loads((ROOT / "clients/node/package.json").read_text())
         self.assertLessEqual(root["devDependencies"].items(), client["devDependencies"].items())
+        # The root needs no `overrides`, as long as it installs none of their packages.
+        self.assertFalse(client["overrides"].keys() & root["devDependencies"].keys())
         for key in client.keys() - {"type", "files", "scripts", "devDependencies", "overrides"}:
             self.assertEqual(root[key], client[key])
 
