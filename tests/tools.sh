@@ -33,7 +33,6 @@ has_package() {
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     wine64) [ -e /usr/lib/wine/wine64 ] ;;
-    python3-typing-extensions) /usr/bin/python3 -c 'import typing_extensions' ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     libprotobuf-dev) [ -d /usr/include/google/protobuf ] ;;
     protobuf-compiler) command -v protoc ;;

@@ -37,12 +37,15 @@ def install(stack: contextlib.ExitStack) -> list[str]:
     # That user may have no access to this environment, or to the Python that made it.
     folder = new_folder(stack)
     os.chown(folder, USER, -1)
-    # psycopg's binary package would fit only one version of Python.
-    for file in files_of(Requirement("patroni[etcd3]")) | files_of(Requirement("psycopg")):
-        (folder / file).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(file.locate(), folder / file)
+    # psycopg's binary package would fit only one version of Python. With Debian's older Python,
+    # psycopg also needs typing-extensions.
+    for name in ("patroni[etcd3]", "psycopg", "typing-extensions"):
+        for file in files_of(Requirement(name)):
+            (folder / file).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file.locate(), folder / file)
     variables = [f"PYTHONPATH={folder}", f"PYTHONPYCACHEPREFIX={folder}/bytecode"]
-    return ["/usr/bin/env", *variables, "/usr/bin/python3", "-m", "patroni"]
+    # `-S` hides this machine's packages. python-etcd would use pyOpenSSL, even an incomplete one.
+    return ["/usr/bin/env", *variables, "/usr/bin/python3", "-S", "-m", "patroni"]
 
 
 class Node:
