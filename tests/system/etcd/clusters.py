@@ -91,6 +91,6 @@ CLUSTERS: dict[str, Callable[[contextlib.ExitStack], Cluster]] = {
     "single": lambda stack: Tenure(stack, etcd=True),
     "raft": lambda stack: Tenure(stack, 3, etcd=True),
     "postgres": lambda stack: Tenure(stack, 3, etcd=True, on_postgres=True),
-    "tls": lambda stack: Tenure(stack, 3, etcd=True, secure=True),
+    "tls": lambda stack: Tenure(stack, 3, etcd=True, secure=True, hosts="127.0.0.1,localhost"),
     "control": lambda stack: Etcd(stack, 3),
 }

@@ -49,6 +49,8 @@ class Program:
     needs_certificate: bool = False
     #: Whether the library cannot log in over TLS while an endpoint refuses connections, even at etcd.
     needs_live_endpoints: bool = False
+    #: Whether the library cannot use TLS with an IP address, even at etcd.
+    needs_host_names: bool = False
     variables: Mapping[str, str] = field(default_factory=dict)
 
     @property
@@ -77,10 +79,13 @@ class Program:
     def environment(self, access: Access, members: Sequence[Member], ttl: int) -> dict[str, str]:
         if self.needs_live_endpoints and access.password:
             members = [member for member in members if member.is_running]
+        endpoints = ",".join(member.etcd_url for member in members)
+        if self.needs_host_names and access.ca:
+            endpoints = endpoints.replace("127.0.0.1", "localhost")
         return {
             # The package requests would prefer these to the CA that etcd3gw gives it.
             **{name: value for name, value in os.environ.items() if "_CA_BUNDLE" not in name},
-            "ETCDCTL_ENDPOINTS": ",".join(member.etcd_url for member in members),
+            "ETCDCTL_ENDPOINTS": endpoints,
             "LEASE_TTL": str(ttl),
             **access.ca,
             **(access.certificate if self.needs_certificate else access.password),
@@ -110,7 +115,7 @@ def electors(recipe: str) -> list[Program]:
         Program(
             f"rust-{recipe}", RUST, recipe, ELECTIONS, fails_over=True, needs_live_endpoints=True
         ),
-        Program(f"node-{recipe}", NODE, recipe, fails_over=True),
+        Program(f"node-{recipe}", NODE, recipe, fails_over=True, needs_host_names=True),
     ]
 
 
@@ -135,7 +140,7 @@ QUEUE_LOCKS = [
 KEY_LOCKS = [
     Program("etcd3-lock", python("grpc", "with_etcd3.py"), "lock"),
     Program("etcd3gw-lock", python("gateway", "with_etcd3gw.py"), "lock"),
-    Program("node-lock", NODE, "lock", "/locks/", fails_over=True),
+    Program("node-lock", NODE, "lock", "/locks/", fails_over=True, needs_host_names=True),
 ]
 ELECTORS, OBSERVERS = electors("elect"), electors("observe")
 STM = Program("go-stm", GO, "stm")
