@@ -93,7 +93,8 @@ def run_benchmark(*flags: str) -> list[dict[str, str]]:
 def test_benchmark_reports_each_peer(language: str) -> None:
     peers = LANGUAGES[language].peers
     rows = run_benchmark(f"--languages={language}", "--peers", *peers)
-    assert [row["library"] for row in rows] == ["Tenure", *peers.values()]
+    service = ["service.lock"] if LANGUAGES[language].service else []
+    assert [row["library"] for row in rows] == ["Tenure", *service, *peers.values()]
     for row in rows:
         assert round(float(row["entries"])) >= 2
         assert float(row["server CPU us"]) > 0
