@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import re
 import struct
 import sys
 import tarfile
@@ -123,6 +124,13 @@ class Contents(Case):
         pages = (program[it : min(it + size, limit)] for it in range(0, limit, size))
         hashes = b"".join(hashlib.sha256(page).digest() for page in pages)
         self.assertEqual(directory[offset : offset + 32 * count], hashes)
+
+    def test_program_for_macos_needs_the_documented_version(self) -> None:
+        build = load_command(archived_program("aarch64-macos"), LC_BUILD_VERSION)
+        minor, major = struct.unpack_from("<BH", build, 5)
+        self.assertEqual(minor, 0)
+        page = (rig.ROOT / "docs/reference/platforms.md").read_text()
+        self.assertEqual(re.findall(r"macOS (\d+) or later", page), [str(major)])
 
     def test_static_programs_come_with_the_licence_of_musl(self) -> None:
         for pattern in ("*-aarch64-linux-static.tar.gz", "npm-*-x86*-static-*", "tenure-server-*"):
