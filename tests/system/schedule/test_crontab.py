@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 import psutil
 import pytest
-from rig import TENURE_BIN, Tenure, attempt_tenure, new_folder, run_tenure, until
-from rig.overlap import overlap
+from rig import TENURE_BIN, Relay, Tenure, attempt_tenure, new_folder, run_tenure, until
+from rig.overlap import Loop, overlap
 
 from .crontab import Crontabs, line
 from .nightly import Nightly
@@ -128,6 +128,36 @@ def test_refused_reload_is_a_failed_job_until_the_file_is_loaded(cluster: Tenure
         assert machine.stop() == 0
         fleet.start(good)
         fleet.await_states("job/crontab", "failed", "succeeded", "failed", "succeeded")
+
+
+@overlap()
+@pytest.mark.slow
+def test_lost_report_of_a_repaired_file_is_repeated(cluster: Tenure, loop: Loop) -> None:
+    with contextlib.ExitStack() as stack, crontabs(cluster) as fleet:
+        relay = Relay()
+        stack.callback(lambda: loop.run(relay.close()))
+        loop.run(relay.route(cluster.members[0].address))
+        fleet.job.variables["TENURE_ENDPOINTS"] = relay.address
+        good = line("job", IDLE, "true")
+        machine = fleet.start(good)
+        fleet.edit(machine, good + line("new", "0 3 * *", "true"), "stays in force")
+        until("the job", lambda: "job/crontab" in fleet.job.names())
+        fleet.await_states("job/crontab", "failed")
+        lease = f"/v1/leases/{fleet.job.namespace}/job/crontab"
+        until("the release", lambda: not cluster.members[0].ask(lease).get("held"))
+
+        # The connection falls silent at the response to the next report, which is the start.
+        relay.swallow()
+        relay.stall_at(b'"done"')
+        fleet.edit(machine, good)
+        machine.wait_until(lambda log: "could not report the end" in log)
+        relay.swallow(0)
+        until(
+            "a second report",
+            lambda: fleet.job.states("job/crontab")[-1] == "succeeded",
+            seconds=180,
+            pause_min=0.5,
+        )
 
 
 @overlap()

@@ -32,7 +32,7 @@ impl Reloads {
         while refusal.has_changed().is_ok() {
             let cause = refusal.borrow_and_update().clone();
             let is_settled = match cause {
-                Some(cause) => self.report(JobEnd::FAILED, Some(cause)).await.map(|_| false),
+                Some(cause) => self.report(JobEnd::FAILED, Some(cause)).await.map(|()| false),
                 None => self.end_failure().await,
             };
             let pause = if matches!(is_settled, Ok(true)) { Duration::MAX } else { REPORT_EVERY };
@@ -42,6 +42,15 @@ impl Reloads {
 
     /// Returns whether no failure remains. A file that was never refused gets no job.
     async fn end_failure(&self) -> Result<bool, Error> {
+        if self.shows_no_failure().await? {
+            return Ok(true);
+        }
+        self.report(JobEnd::SUCCEEDED, None).await?;
+        // A lost report is no error, so only a read can confirm it.
+        self.shows_no_failure().await
+    }
+
+    async fn shows_no_failure(&self) -> Result<bool, Error> {
         let list = ListJobs {
             namespace: Some(self.cluster.namespace.clone()),
             name: Some(self.job.clone()),
@@ -51,14 +60,11 @@ impl Reloads {
         let Reply::Jobs(page) = self.session.execute(Call::Jobs(list), self.cluster.patience).await? else {
             return Ok(false);
         };
-        if page.jobs.iter().flat_map(|job| &job.attempts).all(|attempt| attempt.state == "succeeded") {
-            return Ok(true);
-        }
-        self.report(JobEnd::SUCCEEDED, None).await
+        Ok(page.jobs.iter().flat_map(|job| &job.attempts).all(|attempt| attempt.state == "succeeded"))
     }
 
-    /// Returns whether this process has won the leases, which a report needs.
-    async fn report(&self, end: JobEnd, cause: Option<String>) -> Result<bool, Error> {
+    /// Reports nothing unless this process wins the job's leases.
+    async fn report(&self, end: JobEnd, cause: Option<String>) -> Result<(), Error> {
         let acquire = Acquire {
             namespace: self.cluster.namespace.clone(),
             timeout: Some(self.cluster.patience),
@@ -67,9 +73,10 @@ impl Reloads {
         let options = OnceOptions::default().remember(Duration::from_secs(1));
         // With a fixed key, a success would make the next report count as done.
         let key = wall_ms().to_string();
-        let Once::Due(job) = self.session.once_for(acquire, &key, options).await? else { return Ok(false) };
-        let _ = job.end_with_reason(end, cause.as_deref().map(reason)).await;
-        Ok(true)
+        if let Once::Due(job) = self.session.once_for(acquire, &key, options).await? {
+            let _ = job.end_with_reason(end, cause.as_deref().map(reason)).await;
+        }
+        Ok(())
     }
 }
 
