@@ -77,6 +77,18 @@ class Leaders(ServiceTest):
         until("the value to go", lambda: not value())
         self.assertEqual(self.ends("a"), [])
 
+    def test_value_of_a_hung_call_is_set_again_after_a_failure(self):
+        def fail_every_second_call(guard, value):
+            values.append(value)
+            if len(values) % 2:
+                raise tenure.Unavailable("no member responds")
+            set_value(guard, value)
+
+        set_value, values = tenure.sync.Guard.set_value, []
+        self.enterContext(mock.patch.object(tenure.sync.Guard, "set_value", fail_every_second_call))
+        self.test_call_that_hangs_is_logged_and_shows_in_the_value()
+        self.assertEqual(values[:4], ["one call has run for over 0.5 s"] * 2 + [""] * 2)
+
     def test_call_that_hangs_keeps_the_leaders_own_value(self):
         def work(guard):
             if not calls:

@@ -169,18 +169,24 @@ class Leader(Task):
     # The lease is extended while a call hangs, so the leader would look healthy.
     def _report_slow_calls(self, guard: Guard, limit: float, has_ended: threading.Event) -> None:
         problem = f"one call has run for over {limit:g} s"
-        is_reported = False
+        was_slow = False
+        # None after a failed call, which may still have set the value.
+        shown: str | None = ""
         # A cancellation can prevent the event.
         while not has_ended.wait(SLOW_CALL_SECONDS / 10) and guard.is_held():
             began = self._call_began
             is_slow = began is not None and native.monotonic() - began > limit
-            if is_slow and not is_reported:
+            if is_slow and not was_slow:
                 _log.warning("leader %r: %s; give its blocking calls a timeout", self.name, problem)
             has_own_value = self._value or guard._inner._last_value not in ("", problem)
-            if is_slow != is_reported and not has_own_value:
-                with contextlib.suppress(TenureError):
-                    guard.set_value(problem if is_slow else "")
-            is_reported = is_slow
+            value = problem if is_slow else ""
+            if value != shown and not has_own_value:
+                try:
+                    guard.set_value(value)
+                    shown = value
+                except TenureError:
+                    shown = None
+            was_slow = is_slow
 
 
 class Job(Task):
