@@ -55,7 +55,8 @@ pub(crate) fn activity(args: &Activity) -> Result<Exit, Failure> {
             );
         } else if let Some(name) = args.name.as_ref().filter(|_| report.applications.is_empty()) {
             say(format!(
-                "found no application {}; `tenure activity` lists those that you may see",
+                "found no application {}. An application has the name of its credential, or \"anyone\" \
+                 without authentication; `tenure activity` lists those that you may see",
                 quoted(name)
             ));
         }

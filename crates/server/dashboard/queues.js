@@ -29,7 +29,7 @@ export const QUEUE_LISTS = {
   leaders: {
     title: "Leaders",
     noun: "election",
-    empty: "No leader has a standby. Those of earlier releases count as waiters.",
+    empty: "No leader has a standby. The standbys of old clients are listed as waiters.",
     includes: ({ standbys, marker }) => Boolean(standbys) && !marker,
   },
 };

@@ -102,7 +102,7 @@ pub(super) fn refuse(args: &Crontab, mut faults: Vec<Fault>) -> Result<(), Failu
         firsts.extend((*count == 0).then_some(fault));
         *count += 1;
     }
-    let mut message = format!("{} is refused:", args.file.display());
+    let mut message = format!("the file {} is refused:", args.file.display());
     for fault in firsts.iter().take(FAULTS_SHOWN) {
         let more = counts[fault.message.as_str()] - 1;
         let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };

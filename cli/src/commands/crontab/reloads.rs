@@ -89,5 +89,5 @@ fn reason(cause: &str) -> String {
     if numbers.is_empty() {
         return summary.to_owned();
     }
-    format!("{summary} check line {} with `tenure crontab --check`, or read the log", numbers.join(", "))
+    format!("{summary} check line {} with `tenure crontab FILE --check`, or read the log", numbers.join(", "))
 }

@@ -7,6 +7,7 @@ The wall clock only names an occurrence. It decides nothing about leases.
 """
 
 import re
+import shlex
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -155,5 +156,7 @@ class Occurrence:
         revoke = f"revoke {self.marker!r} with `now`, and " if is_marked else ""
         advice = f"To repeat this occurrence, {revoke}call once_for({self.name!r}, {self.key!r})"
         if self.schedule and not is_marked:
-            advice += ", or use `tenure jobs NAME --run KEY`"
+            advice += (
+                f", or use `tenure jobs {shlex.quote(self.name)} --run {shlex.quote(self.key)}`"
+            )
         return advice
