@@ -21,7 +21,8 @@ describe("after an incident, the dashboard shows", () => {
     await shows(attention, /payroll in prodrefused.*wages\/leader/);
     await shows(attention, /mail in prodrefusedtoken \w+ was revoked/);
     await shows(attention, /reports\/dump.*<i>disk full/);
-    await shows(attention, /schedule refusedthe cron expression "0 25 \* \* \*"/);
+    await shows(attention, /reports\/sum in prodschedule refusedthe cron expression "0 25 /);
+    await shows(attention, /search\/indexer in prodleader fails<u>it hangs/);
     await assertAccessible(page);
     await follow(attention, "billing/leader");
     await shows(column(card(page, "History"), "Held"), /^(\d.* m?s\n?){4}$/);

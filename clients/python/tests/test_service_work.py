@@ -71,7 +71,7 @@ class Leaders(ServiceTest):
         service.leader("a", every=0.01)(lambda _: wait_for(may_end))
         with self.assertLogs("tenure", "WARNING") as log:
             service.start()
-            self.assertEqual(until("the value", value), "one call has run for over 0.5 s")
+            self.assertEqual(until("the value", value), "failing: one call has run for over 0.5 s")
         self.assertIn("one call has run for over 0.5 s", log.output[0])
         may_end.set()
         until("the value to go", lambda: not value())
@@ -87,7 +87,20 @@ class Leaders(ServiceTest):
         set_value, values = tenure.sync.Guard.set_value, []
         self.enterContext(mock.patch.object(tenure.sync.Guard, "set_value", fail_every_second_call))
         self.test_call_that_hangs_is_logged_and_shows_in_the_value()
-        self.assertEqual(values[:4], ["one call has run for over 0.5 s"] * 2 + [""] * 2)
+        self.assertEqual(values[:4], ["failing: one call has run for over 0.5 s"] * 2 + [""] * 2)
+
+    def test_error_of_a_call_shows_in_the_unstable_election(self):
+        def last_errors():
+            elections = self.server.ask("/v1/activity")["unstable_elections"]
+            own = [it for it in elections if it["last_term"]["name"] == self.lease("a")]
+            return [it.get("last_error") for it in own]
+
+        service = self.new_service()
+        service.leader("a", every=1, restart_after=0.01)(lambda _: {}["key"])
+        with self.assertLogs("tenure", "ERROR"):
+            service.start()
+            self.assertEqual(until("the election", last_errors), ["KeyError"])
+            service.stop()
 
     def test_call_that_hangs_keeps_the_leaders_own_value(self):
         def work(guard):

@@ -1,9 +1,10 @@
 // The list of applications, and the problems that their figures reveal.
 
-/** @import { Activity, Application, Context, UnstableElection, View } from "./types.js" */
+/** @import { Activity, Application, Context, View } from "./types.js" */
+/** @import { FailingLeader, UnstableElection } from "./types.js" */
 import { html, render } from "./dom.js";
 import { count, dateAndTime, duration, plural } from "./format.js";
-import { item } from "./items.js";
+import { problemItem } from "./items.js";
 import { address } from "./route.js";
 import { troubledItem } from "./shards.js";
 import { table } from "./table.js";
@@ -11,6 +12,14 @@ import { badge, banner, card, heading, loading, note, userText } from "./widgets
 
 /** Each read asks all members. */
 export const ACTIVITY_REST_MS = 5000;
+
+/**
+ * @param {number} time
+ * @param {number} now
+ */
+function ago(time, now) {
+  return `${duration(Math.max(0, now - time))} ago`;
+}
 
 /** @param {Application} application */
 export function keyOf({ namespace, name }) {
@@ -56,8 +65,8 @@ function deniedItem(application, now) {
   const title = html("div", { class: "title" }, applicationLink(application), status);
   const details = note(
     ...(denial ? [userText(denial.message), " · "] : []),
-    `Refused ${duration(Math.max(0, now - denied))} ago · Last accepted call: `,
-    accepted === undefined ? "none" : `${duration(Math.max(0, now - accepted))} ago`,
+    `Refused ${ago(denied, now)} · Last accepted call: `,
+    accepted === undefined ? "none" : ago(accepted, now),
   );
   return html("li", { "data-key": keyOf(application) }, title, details);
 }
@@ -66,35 +75,45 @@ function deniedItem(application, now) {
  * @param {Application} application
  * @param {number} now
  */
-function scheduleItems(application, now) {
-  if (!application.refused_schedule) return [];
-  const { message, at_ms } = application.refused_schedule;
-  const status = badge("bad", "schedule refused");
-  const title = html("div", { class: "title" }, applicationLink(application), status);
-  const details = note(userText(message), ` · ${duration(Math.max(0, now - at_ms))} ago`);
-  return [html("li", { "data-key": `schedule ${keyOf(application)}` }, title, details)];
+function scheduleItems({ refused_schedule: job }, now) {
+  if (!job) return [];
+  const details = [userText(job.message), ` · ${ago(job.at_ms, now)}`];
+  return [problemItem(job, "schedule refused", ...details)];
 }
 
 /**
  * @param {UnstableElection} election
  * @param {number} now
  */
-function unstableItem({ terms, since_ms, last_term: last }, now) {
-  return item(
+function unstableItem({ terms, since_ms, last_term: last, last_error: error }, now) {
+  return problemItem(
     last,
-    badge("bad", "leaders keep stopping"),
-    `${plural(terms, "short term")} in ${duration(Math.max(0, now - since_ms))} · Read the log of `,
+    "leaders keep stopping",
+    `${plural(terms, "short term")} since ${ago(since_ms, now)}, the last ${ago(last.at_ms, now)} · `,
+    ...(error ? [userText(error), " · "] : []),
+    "Read the log of ",
     userText(last.holder),
     `, which led for ${duration(last.took_ms)} (${last.outcome})`,
   );
 }
 
 /**
- * The items for unstable elections, troubled shards, and refused applications and schedules.
+ * @param {FailingLeader} leader
+ * @param {number} now
+ */
+function failingItem(leader, now) {
+  const advice = ` · Reported ${ago(leader.since_ms, now)} · Read its holder's log, or restart it`;
+  return problemItem(leader, "leader fails", userText(leader.error), advice);
+}
+
+/**
+ * The items for failing leaders, troubled shards, and refused applications and schedules.
  * @param {Activity} activity
  */
-export function problemItems({ unstable_elections, troubled_shards, applications, now_ms: now }) {
+export function problemItems(activity) {
+  const { unstable_elections, troubled_shards, applications, now_ms: now } = activity;
   return [
+    activity.failing_leaders.map((leader) => failingItem(leader, now)),
     unstable_elections.map((election) => unstableItem(election, now)),
     [...troubled_shards].sort((a, b) => b.unowned - a.unowned).map((it) => troubledItem(it, now)),
     applications.filter(isDenied).map((application) => deniedItem(application, now)),
@@ -103,7 +122,7 @@ export function problemItems({ unstable_elections, troubled_shards, applications
 }
 
 /**
- * The problems of one election or pool.
+ * The problems of one election, pool or job.
  * @param {Activity} activity
  * @param {string} name
  */
@@ -111,8 +130,11 @@ export function leaseProblems(activity, name) {
   return problemItems({
     ...activity,
     unstable_elections: activity.unstable_elections.filter((it) => it.last_term.name === name),
+    failing_leaders: activity.failing_leaders.filter((it) => it.name === name),
     troubled_shards: activity.troubled_shards.filter((it) => it.name === name),
-    applications: [],
+    applications: activity.applications
+      .filter((it) => it.refused_schedule?.name === name)
+      .map((it) => ({ ...it, refused: false, last_denied_ms: undefined })),
   }).flat();
 }
 

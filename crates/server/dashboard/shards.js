@@ -3,9 +3,9 @@
 /** @import { Child } from "./dom.js" */
 /** @import { Pool, TroubledShards } from "./types.js" */
 import { count, duration } from "./format.js";
-import { item } from "./items.js";
+import { problemItem } from "./items.js";
 import { table } from "./table.js";
-import { badge, card, userText } from "./widgets.js";
+import { card, userText } from "./widgets.js";
 
 /**
  * The share of each holder. An ordinary pool, whose holders have one slot each, gets no card.
@@ -35,6 +35,11 @@ export function troubledItem(pool, now) {
   const { slots, unowned, failing, first_failing: first, stuck_holder: stuck } = pool;
   const since = duration(Math.max(0, now - pool.last_poll_ms));
   const problems = [
+    pool.other_holder && [
+      userText(pool.other_holder),
+      ` has the count ${pool.other_slots}, and another worker has ${slots}, `,
+      "so they can process the same key",
+    ],
     unowned > 0 && [`${count(unowned)} of ${count(slots)} have no owner; last worker ${since} ago`],
     first && [
       `${count(failing)} of ${count(slots)} have failed lately, such as ${first.slot} with `,
@@ -42,13 +47,15 @@ export function troubledItem(pool, now) {
       ": read the log of ",
       userText(first.holder),
     ],
-    pool.other_slots && [
-      `Workers have the counts ${Math.min(slots, pool.other_slots)} and `,
-      `${Math.max(slots, pool.other_slots)}, and can process the same key`,
-    ],
     stuck && [userText(stuck), " does not give up its shards: end that process"],
   ].filter((problem) => Array.isArray(problem));
-  const status = unowned > 0 ? "shards without a worker" : first ? "shards fail" : "not balanced";
   const details = problems.flatMap((problem, index) => (index ? [" · ", ...problem] : problem));
-  return item(pool, badge("bad", status), ...details);
+  return problemItem(pool, worstProblem(pool), ...details);
+}
+
+/** @param {TroubledShards} pool */
+function worstProblem({ other_holder, unowned, first_failing }) {
+  if (other_holder) return "counts differ";
+  if (unowned > 0) return "shards without a worker";
+  return first_failing ? "shards fail" : "not balanced";
 }

@@ -277,7 +277,7 @@ export interface Application {
   name: string;
   refused: boolean;
   denial?: Refusal;
-  refused_schedule?: Refusal;
+  refused_schedule?: LeaseKey & { at_ms: number; message: string };
   recent_calls: number;
   busy_since_ms?: number;
   longest_wait?: Episode;
@@ -304,6 +304,12 @@ export interface UnstableElection {
   since_ms: number;
   terms: number;
   last_term: Episode;
+  last_error?: string;
+}
+
+export interface FailingLeader extends LeaseKey {
+  error: string;
+  since_ms: number;
 }
 
 export interface TroubledShards extends LeaseKey {
@@ -313,6 +319,7 @@ export interface TroubledShards extends LeaseKey {
   first_failing?: { slot: number; holder: string; error: string };
   stuck_holder?: string;
   other_slots?: number;
+  other_holder?: string;
   last_poll_ms: number;
 }
 
@@ -321,6 +328,7 @@ export interface Activity {
   bounds_ms: number[];
   applications: Application[];
   unstable_elections: UnstableElection[];
+  failing_leaders: FailingLeader[];
   troubled_shards: TroubledShards[];
   silent_members: string[];
 }

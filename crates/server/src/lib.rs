@@ -74,8 +74,8 @@ mod store;
 mod tls;
 
 pub use activity::{
-    ActivityReport, ApplicationActivity, Calls, ClientVersion, Durations, Episode, Figures, Hour, Refusal,
-    UnstableElection,
+    ActivityReport, ApplicationActivity, Calls, ClientVersion, Durations, Episode, FailingLeader, Figures,
+    Hour, Refusal, RefusedSchedule, UnstableElection,
 };
 pub use config::{
     ClusterName, Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel,

@@ -1,5 +1,7 @@
 //! The evidence that remains after an incident: `/v1/activity`, its metrics, and the second audit log.
 
+use std::time::{SystemTime, UNIX_EPOCH};
+
 use serde_json::{Value, json};
 use support::guarded::Guarded;
 use support::{Session, ask, call, until};
@@ -83,6 +85,60 @@ fn wait_of_a_client_that_leaves_is_kept() {
         let wait = &row(&guarded, &token, "billing")["longest_wait"];
         wait["outcome"] == "disconnected" && wait["previous_holder"] == "slow"
     });
+}
+
+#[test]
+fn leader_reports_its_problem_in_its_value() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    let (_, stranger) = app(&guarded, "payroll", json!({}));
+    let mut session = guarded.session(&token);
+    let activity = |token: &str| guarded.get(Some(token), "/v1/activity").json();
+    let mut seq = 0;
+    let mut take = |name: &str, standby: bool| {
+        seq += 1;
+        let more = json!({"standby": standby, "instance": "6", "seq": seq});
+        ask(&mut session, 1, "acquire", acquire(name, "pod-1", &more));
+    };
+    let set_value = |name: &str, value: &str| {
+        let lease = guarded.get(Some(&token), &format!("/v1/leases/prod/{name}")).json();
+        let token_of_grant = &lease["held"]["token"];
+        let body = json!({"namespace": "prod", "name": name, "token": token_of_grant, "instance": "6", "value": value});
+        assert_eq!(guarded.post(Some(&token), "/v1/extend", &body).status, 200);
+    };
+    take("billing/lock", false);
+    set_value("billing/lock", "failing: only a value");
+    take("billing/leader", true);
+    set_value("billing/leader", "failing: it hangs");
+    let leaders = activity(&token)["failing_leaders"].clone();
+    assert_eq!(leaders.as_array().unwrap().len(), 1, "{leaders}");
+    assert_eq!((&leaders[0]["name"], &leaders[0]["error"]), (&json!("billing/leader"), &json!("it hangs")));
+    assert_eq!(activity(&stranger)["failing_leaders"], json!([]));
+    set_value("billing/leader", "");
+    assert_eq!(activity(&token)["failing_leaders"], json!([]));
+    for _ in 0..4 {
+        set_value("billing/leader", "failing: KeyError");
+        release(&guarded, "billing/leader");
+        take("billing/leader", true);
+    }
+    let report = activity(&token);
+    assert_eq!(report["failing_leaders"], json!([]));
+    assert_eq!(report["unstable_elections"][0]["last_error"], "KeyError");
+}
+
+#[test]
+fn revoked_term_is_no_failure() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    let mut session = guarded.session(&token);
+    for _ in 0..4 {
+        ask(&mut session, 1, "acquire", acquire("billing/leader", "pod-1", &json!({"standby": true})));
+        let lease = guarded.get(Some(&token), "/v1/leases/prod/billing/leader").json();
+        let grant = &lease["held"]["token"];
+        let body = json!({"namespace": "prod", "name": "billing/leader", "token": grant, "now": true});
+        assert_eq!(guarded.post(Some(&guarded.admin), "/v1/revoke", &body).status, 200);
+    }
+    assert_eq!(guarded.get(Some(&token), "/v1/activity").json()["unstable_elections"], json!([]));
 }
 
 #[test]
@@ -211,5 +267,25 @@ fn routine_refusals_are_left_out_and_a_refused_schedule_is_kept() {
 
     let row = row(&guarded, &token, "billing");
     assert_eq!(row["refusals"], json!({"bad_request": 1}));
-    assert_eq!(row["refused_schedule"]["message"], message);
+    let refusal = &row["refused_schedule"];
+    assert_eq!((&refusal["name"], &refusal["message"]), (&json!("billing/b"), &json!(message)));
+    assert!(message.contains("is invalid in its hour, \"25\""), "{message}");
+}
+
+#[test]
+fn refused_schedule_ends_when_its_job_registers() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    let now_ms = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
+    let register = |name: &str, cron: &str| {
+        let job = json!({"namespace": "prod", "name": name, "cron": cron, "zone": "UTC", "now_ms": now_ms()});
+        guarded.post(Some(&token), "/v1/jobs/register", &job).status
+    };
+    let refusal = || row(&guarded, &token, "billing")["refused_schedule"].clone();
+    assert_eq!([register("billing/a", "@daily"), register("billing/a", "0 25 * * *")], [204, 400]);
+    assert_eq!(register("billing/b", "@daily"), 204);
+    let refused_ms = refusal()["at_ms"].as_u64().unwrap();
+    until("the next millisecond", || now_ms() > refused_ms);
+    assert_eq!(register("billing/a", "0 23 * * *"), 204);
+    assert_eq!(refusal(), Value::Null);
 }

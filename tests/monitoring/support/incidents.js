@@ -58,9 +58,22 @@ async function stageShards(member) {
   await member.call("/v1/release", { ...last, token });
 }
 
+/**
+ * A leader reports a call that hangs.
+ * @param {Member} member
+ */
+async function stageHungLeader(member) {
+  const lease = { namespace: "prod", name: "search/indexer", instance: "1" };
+  const terms = { holder: "pod-9", seq: "1", ttl_ms: 600_000, standby: true };
+  /** @type {{token: string}} */
+  const { token } = await member.call("/v1/acquire", { ...lease, ...terms });
+  await member.call("/v1/extend", { ...lease, token, value: "failing: <u>it hangs" });
+}
+
 /** @param {Member} member */
 export async function stageIncidents(member) {
   await stageShards(member);
+  await stageHungLeader(member);
   const shop = await application(member, "shop");
   await shop("claim", "shop/cart/7", "--holder", "<b>web-1", "--ttl", "3s");
   await shop("run", "shop/cart/7", "--holder", "web-2", "--", "true");

@@ -65,9 +65,10 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
     let mut warnings = Vec::new();
     for election in &report.unstable_elections {
         let Episode { namespace, name, holder, outcome, took_ms, at_ms, .. } = &election.last_term;
+        let error = election.last_error.as_ref().map(|it| format!(", and failed with {}", quoted(it)));
         warnings.push(format!(
             "warning: the leaders of {} in namespace {} keep stopping: {} short terms, the first {}. The last, \
-             {}, led for {} ({outcome} {}); read its log",
+             {}, led for {} ({outcome} {}){}; read its log",
             quoted(name),
             quoted(namespace),
             election.terms,
@@ -75,14 +76,25 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
             quoted(holder),
             format_millis(*took_ms),
             since(*at_ms),
+            error.unwrap_or_default(),
+        ));
+    }
+    for leader in &report.failing_leaders {
+        warnings.push(format!(
+            "warning: the leader of {} in namespace {} reported {} {}; read its log, or restart it",
+            quoted(&leader.name),
+            quoted(&leader.namespace),
+            quoted(&leader.error),
+            since(leader.since_ms),
         ));
     }
     warnings.extend(report.troubled_shards.iter().map(|pool| shard_warning(pool, report.now_ms)));
     for application in &report.applications {
         if let Some(refusal) = &application.figures.refused_schedule {
             warnings.push(format!(
-                "warning: a schedule of {} was refused {}: {}",
-                named(application),
+                "warning: the schedule of job {} in namespace {} was refused {}: {}",
+                quoted(&refusal.name),
+                quoted(&refusal.namespace),
                 since(refusal.at_ms),
                 refusal.message,
             ));
@@ -131,9 +143,11 @@ fn shard_warning(pool: &TroubledShards, now_ms: u64) -> String {
             quoted(&first.holder),
         ));
     }
-    if let Some(other) = pool.other_slots {
+    if let (Some(other), Some(holder)) = (pool.other_slots, &pool.other_holder) {
         troubles.push(format!(
-            "Workers have the counts {} and {other}, and can process the same key; give all the same count.",
+            "{} has the count {other}, and another worker has {}, so they can process the same key; give \
+             all the same count.",
+            quoted(holder),
             pool.slots,
         ));
     }
@@ -232,7 +246,10 @@ mod tests {
                 TroubledShards { failing: 2, first_failing: Some(first), ..pool.clone() },
                 r#"slot 5 with "Key\nError""#,
             ),
-            (TroubledShards { other_slots: Some(16), ..pool.clone() }, "8 and 16"),
+            (
+                TroubledShards { other_slots: Some(16), other_holder: Some("pod-3".into()), ..pool.clone() },
+                "\"pod-3\" has the count 16, and another worker has 8",
+            ),
             (TroubledShards { stuck_holder: Some("pod-2".into()), ..pool }, "\"pod-2\""),
         ];
         for (pool, own) in &cases {

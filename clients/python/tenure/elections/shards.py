@@ -323,7 +323,7 @@ class _Shard:
                 scope.task.uncancel()
             message = "the work of shard %r has failed with %r: starting it again in %g s"
             _log.error(message, self._guard.name, error, pause, exc_info=error)
-            self._publish(FAILURE_PREFIX + _type_of(error))
+            self._publish(FAILURE_PREFIX + type_of(error))
             return pause
         self._publish("")
         if self._options.every is not None:
@@ -352,7 +352,8 @@ class _Shard:
 
 
 # A message can hold secrets.
-def _type_of(error: BaseException) -> str:
+def type_of(error: BaseException) -> str:
+    """The name of an error's class, or of the first error in a group."""
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     return type(error).__name__

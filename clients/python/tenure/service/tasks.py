@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ..elections.shards import Options
+from ..elections.shards import FAILURE_PREFIX, Options, type_of
 from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN
 from ..outcome import TenureError
 from ..runtime import native
-from ..sync import Guard, Session, green, shards, shutdown
+from ..sync import Cancelled, Guard, Session, green, shards, shutdown
 from .calls import Work, call, closing_connections
 from .coroutines import Loop
 from .hosts import Recycling
@@ -143,8 +143,20 @@ class Leader(Task):
             green.start_daemon(name, lambda: self._report_slow_calls(guard, limit, has_ended))
         try:
             self._call_repeatedly(guard)
+        except Exception as error:
+            has_ended.set()
+            # The error must reach the log, also if the lease is lost meanwhile.
+            with contextlib.suppress(TenureError, Cancelled):
+                self._publish(guard, FAILURE_PREFIX + type_of(error))
+            raise
         finally:
             has_ended.set()
+
+    def _publish(self, guard: Guard, value: str) -> None:
+        """Sets a value for the dashboard, unless the program uses the value itself."""
+        last = guard._inner._last_value
+        if not self._value and (not last or last.startswith(FAILURE_PREFIX)):
+            guard.set_value(value)
 
     def _call_repeatedly(self, guard: Guard) -> None:
         self._call_once(guard)
@@ -178,11 +190,10 @@ class Leader(Task):
             is_slow = began is not None and native.monotonic() - began > limit
             if is_slow and not was_slow:
                 _log.warning("leader %r: %s; give its blocking calls a timeout", self.name, problem)
-            has_own_value = self._value or guard._inner._last_value not in ("", problem)
-            value = problem if is_slow else ""
-            if value != shown and not has_own_value:
+            value = FAILURE_PREFIX + problem if is_slow else ""
+            if value != shown:
                 try:
-                    guard.set_value(value)
+                    self._publish(guard, value)
                     shown = value
                 except TenureError:
                     shown = None

@@ -8,7 +8,7 @@ use crate::{decimal, namespace_default};
 pub const SHARD_WAITERS_MIN: u32 = 2;
 /// It keeps one for each slot that it lacks, up to this number.
 pub const SHARD_WAITERS_MAX: u32 = 32;
-/// The start of a shard's value while its work fails. The type of the error follows.
+/// The start of a shard's or a leader's value while its work fails. The type of the error follows.
 pub const SHARD_FAILURE_PREFIX: &str = "failing: ";
 
 /// Ask for a worker's share of a pool, and for the slots that it should hand over.

@@ -4,9 +4,12 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use api::wire::Code;
+use lease::Key;
 
 use super::clients::{ClientUse, Clients};
-use super::figures::{CallKind, Episode, Figures, Refusal, SLOW_WAIT_MS, is_among, keep_longest};
+use super::figures::{
+    CallKind, Episode, Figures, Refusal, RefusedSchedule, SLOW_WAIT_MS, is_among, keep_longest,
+};
 use super::mutex::locked;
 use super::viewer::audience;
 
@@ -34,12 +37,11 @@ pub(crate) struct Application {
 }
 
 fn new_refusal(code: Code, message: &str, roots: Option<&[String]>, at_ms: u64) -> Refusal {
-    Refusal {
-        at_ms,
-        code: code.as_str().to_owned(),
-        message: message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
-        audience: audience(roots),
-    }
+    Refusal { at_ms, code: code.as_str().to_owned(), message: shortened(message), audience: audience(roots) }
+}
+
+fn shortened(message: &str) -> String {
+    message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned()
 }
 
 impl Application {
@@ -93,17 +95,14 @@ impl Application {
         }
     }
 
-    /// Like [`Self::record_refusal`], for a schedule. Its job never runs, and gets no record that could
-    /// become overdue.
-    pub(crate) fn record_refused_schedule(
-        &self,
-        code: Code,
-        message: &str,
-        roots: Option<&[String]>,
-        now_ms: u64,
-    ) {
-        self.record_refusal(code, message, roots, now_ms);
-        let refusal = new_refusal(code, message, roots, now_ms);
+    /// Notes a job that will not run. A new job gets no record that could become overdue.
+    pub(crate) fn record_refused_schedule(&self, job: &Key, message: &str, now_ms: u64) {
+        let refusal = RefusedSchedule {
+            at_ms: now_ms,
+            namespace: job.namespace.as_str().to_owned(),
+            name: job.name.as_str().to_owned(),
+            message: shortened(message),
+        };
         self.edit(|figures| figures.refused_schedule = Some(refusal));
     }
 

@@ -35,6 +35,9 @@ pub struct UnstableElection {
     pub terms: u64,
     /// The last of them. It names the lease.
     pub last_term: Episode,
+    /// What followed `failing: ` in the value of that term.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<String>,
 }
 
 #[derive(Debug)]
@@ -49,7 +52,14 @@ struct Election {
 pub(crate) struct Elections(Mutex<BTreeMap<Key, Election>>);
 
 impl Elections {
-    pub(super) fn record_term(&self, key: &Key, application: &str, arrived_ms: u64, term: Episode) {
+    pub(super) fn record_term(
+        &self,
+        key: &Key,
+        application: &str,
+        arrived_ms: u64,
+        term: Episode,
+        error: Option<String>,
+    ) {
         let mut elections = locked(&self.0);
         let now_ms = term.at_ms;
         if term.took_ms >= STABLE_TERM_MS {
@@ -61,12 +71,14 @@ impl Elections {
             }
             election.summary.terms += 1;
             election.summary.last_term = term;
+            election.summary.last_error = error;
         } else if elections.len() < ELECTIONS_MAX || evict_near(&mut elections, key) {
             let summary = UnstableElection {
                 application: application.to_owned(),
                 since_ms: now_ms,
                 terms: 1,
                 last_term: term,
+                last_error: error,
             };
             elections.insert(key.clone(), Election { rounds: 1, last_round_ms: now_ms, summary });
         }

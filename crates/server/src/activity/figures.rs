@@ -43,9 +43,10 @@ pub struct Figures {
     /// When a call on a lease or on keys was last forbidden, or its token was refused. This is kept for a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_denied_ms: Option<u64>,
-    /// The last refusal of a cron expression or a time zone. This is kept for an hour.
+    /// The last refusal of a cron expression or a time zone. This is kept for an hour, or until
+    /// its job registers a schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refused_schedule: Option<Refusal>,
+    pub refused_schedule: Option<RefusedSchedule>,
     /// The hours of the last two days in which it was active, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hours: Vec<Hour>,
@@ -142,6 +143,19 @@ pub struct Refusal {
     /// Identifies the leases of the refused credential. See [`super::Viewer::may_read`].
     #[serde(skip)]
     pub(super) audience: u64,
+}
+
+/// A job whose cron expression or time zone is wrong.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RefusedSchedule {
+    /// When it was refused.
+    pub at_ms: u64,
+    /// The job's namespace.
+    pub namespace: String,
+    /// The job's name.
+    pub name: String,
+    /// The error's message.
+    pub message: String,
 }
 
 impl Figures {

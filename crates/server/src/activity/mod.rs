@@ -6,6 +6,7 @@
 //! calls, refusals, waits ──────────────▶ Application ─▶ its row of Figures, or the row `other`
 //! grant ─▶ Grants ─▶ its end ─┬─ a lock's ──▲
 //!                             └─ a standby's ─▶ Elections
+//! a standby's value ─▶ FailingLeaders ───────────────▲
 //! ```
 //!
 //! All of it is in memory, has a fixed limit, and affects no decision about a lease. Times are
@@ -15,6 +16,7 @@
 mod application;
 mod clients;
 mod elections;
+mod failing_leaders;
 mod figures;
 mod grants;
 mod mutex;
@@ -26,15 +28,18 @@ mod viewer;
 
 use std::sync::Mutex;
 
-use lease::{EndReason, Event, EventKind};
+use api::calls::SHARD_FAILURE_PREFIX;
+use lease::{End, EndReason, Event, EventKind, Key, Time, Token, Value};
 
 pub(crate) use application::Application;
 pub(crate) use clients::ClientUse;
 pub use clients::ClientVersion;
 use elections::Elections;
 pub use elections::UnstableElection;
+pub use failing_leaders::FailingLeader;
+use failing_leaders::FailingLeaders;
 pub(crate) use figures::{BOUNDS_MS, CallKind, SLOW_WAIT_MS};
-pub use figures::{Calls, Durations, Episode, Figures, Hour, Refusal};
+pub use figures::{Calls, Durations, Episode, Figures, Hour, Refusal, RefusedSchedule};
 use grants::Grants;
 pub(crate) use grants::Purpose;
 use mutex::locked;
@@ -48,6 +53,7 @@ pub(crate) struct Activity {
     pub(crate) rows: Rows,
     pub(crate) grants: Grants,
     pub(crate) elections: Elections,
+    failing_leaders: FailingLeaders,
     /// When [`Activity::is_upkeep_due`] last returned true.
     upkeep_ms: Mutex<u64>,
 }
@@ -59,21 +65,55 @@ impl Activity {
     /// Records the ends of the grants that this member's clients got.
     pub(crate) fn on_events(&self, events: &[Event], now_ms: impl Fn() -> u64) {
         for event in events {
-            let EventKind::Ended { key, end } = &event.what else { continue };
-            let Some(grant) = self.grants.take(end.token) else { continue };
-            // Its holder never believed in it.
-            if end.why == EndReason::Unconfirmed {
-                continue;
+            match &event.what {
+                EventKind::Ended { key, end } => self.on_end(key, end, &now_ms),
+                EventKind::Valued { key, token, value } => self.on_value(key, *token, value, &now_ms),
+                _ => {}
             }
-            let now_ms = now_ms();
-            let held = grant.began.elapsed();
-            let episode = || Episode::of_hold(key, end, held.as_millis() as u64, now_ms);
-            match grant.purpose {
-                Purpose::Lock => grant.application.record_hold(held.as_nanos() as u64, now_ms, episode),
-                Purpose::Standby { arrived_ms } => {
-                    self.elections.record_term(key, &grant.application.name, arrived_ms, episode())
+        }
+    }
+
+    fn on_end(&self, key: &Key, end: &End, now_ms: impl Fn() -> u64) {
+        let Some(grant) = self.grants.take(end.token) else { return };
+        // Its holder never believed in it.
+        if end.why == EndReason::Unconfirmed {
+            return;
+        }
+        let now_ms = now_ms();
+        let held = grant.began.elapsed();
+        let episode = || Episode::of_hold(key, end, held.as_millis() as u64, now_ms);
+        match grant.purpose {
+            Purpose::Lock => grant.application.record_hold(held.as_nanos() as u64, now_ms, episode),
+            Purpose::Standby { arrived_ms } => {
+                let error = self.failing_leaders.remove(end.token).map(|leader| leader.error);
+                // An operator's revoke is a repair, and no failure of the leader.
+                if !matches!(end.why, EndReason::Revoked(_)) {
+                    self.elections.record_term(key, &grant.application.name, arrived_ms, episode(), error);
                 }
             }
+        }
+    }
+
+    fn on_value(&self, key: &Key, token: Token, value: &Value, now_ms: impl Fn() -> u64) {
+        let Some(error) = value.as_str().strip_prefix(SHARD_FAILURE_PREFIX) else {
+            self.failing_leaders.remove(token);
+            return;
+        };
+        let Some(application) = self.grants.leader(token) else { return };
+        let leader = FailingLeader {
+            application: application.name.to_string(),
+            namespace: key.namespace.as_str().to_owned(),
+            name: key.name.as_str().to_owned(),
+            error: error.to_owned(),
+            since_ms: now_ms(),
+        };
+        self.failing_leaders.insert(token, leader);
+    }
+
+    /// Drops the notes of grants whose end this member has missed. See [`Grants::sweep`].
+    pub(crate) fn sweep(&self, ended: impl FnOnce(&[(Token, Time)]) -> Vec<Token>) {
+        for token in self.grants.sweep(ended) {
+            self.failing_leaders.remove(token);
         }
     }
 
@@ -90,11 +130,13 @@ impl Activity {
     /// The part of this member's activity that `viewer` asks for, and may see.
     pub(crate) fn report(&self, viewer: &Viewer, now_ms: u64) -> ActivityReport {
         let elections = self.elections.unstable().into_iter();
+        let leaders = self.failing_leaders.list().into_iter();
         ActivityReport {
             now_ms,
             bounds_ms: BOUNDS_MS.to_vec(),
             applications: self.rows.report(viewer),
             unstable_elections: elections.filter(|it| viewer.selects_election(it)).collect(),
+            failing_leaders: leaders.filter(|it| viewer.selects_leader(it)).collect(),
             troubled_shards: Vec::new(),
             silent_members: Vec::new(),
         }

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use super::clients::{self, ClientVersion};
 use super::elections::UnstableElection;
+use super::failing_leaders::FailingLeader;
 use super::figures::{Episode, Figures, HOUR_MS, Hour, Refusal};
 use crate::shards::TroubledShards;
 
@@ -27,6 +28,9 @@ pub struct ActivityReport {
     pub applications: Vec<ApplicationActivity>,
     /// The elections whose leaders keep stopping.
     pub unstable_elections: Vec<UnstableElection>,
+    /// The leaders that report a problem, such as a call that hangs.
+    #[serde(default)]
+    pub failing_leaders: Vec<FailingLeader>,
     /// The pools of shards that need attention.
     #[serde(default)]
     pub troubled_shards: Vec<TroubledShards>,
@@ -78,6 +82,7 @@ impl ActivityReport {
         let mut pools = std::mem::take(&mut self.troubled_shards);
         for other in others {
             pools.extend(other.troubled_shards);
+            self.failing_leaders.extend(other.failing_leaders);
             rows.extend(other.applications);
             elections.extend(other.unstable_elections);
         }
@@ -96,6 +101,7 @@ impl ActivityReport {
             own.terms += other.terms;
             if other.last_term.at_ms > own.last_term.at_ms {
                 own.last_term = other.last_term;
+                own.last_error = other.last_error;
             }
         });
         let pool_of = |it: &TroubledShards| (it.namespace.clone(), it.name.clone());
@@ -104,6 +110,7 @@ impl ActivityReport {
             if own.other_slots.is_none() && other.other_slots.is_some() {
                 own.slots = other.slots;
                 own.other_slots = other.other_slots;
+                own.other_holder = other.other_holder;
             }
             own.stuck_holder = own.stuck_holder.take().or(other.stuck_holder);
         });

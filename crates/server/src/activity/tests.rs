@@ -114,8 +114,8 @@ fn denial_earns_a_row_among_busy_ones_and_keeps_its_cause() {
 #[test]
 fn refused_schedule_is_shown_for_an_hour() {
     let (one, other) = (Activity::default(), Activity::default());
-    application(&one, "billing").record_refused_schedule(Code::BadRequest, "old", None, START_MS);
-    application(&other, "billing").record_refused_schedule(Code::BadRequest, "new", None, START_MS + 1);
+    application(&one, "billing").record_refused_schedule(&key("report"), "old", START_MS);
+    application(&other, "billing").record_refused_schedule(&key("report"), "new", START_MS + 1);
     let shown = |now_ms| billing(&[&one, &other], now_ms).figures.refused_schedule.map(|it| it.message);
     assert_eq!(shown(START_MS + 59 * MINUTE_MS).as_deref(), Some("new"));
     for member in [&one, &other] {
@@ -222,7 +222,7 @@ fn busy_since_is_the_hour_in_which_the_calls_rose() {
 /// Ends a term of one second.
 fn term(activity: &Activity, name: &str, arrived_s: u64, ended_s: u64) {
     let term = episode(name, 1_000, START_MS + ended_s * 1_000);
-    activity.elections.record_term(&key(name), "billing", START_MS + arrived_s * 1_000, term);
+    activity.elections.record_term(&key(name), "billing", START_MS + arrived_s * 1_000, term, None);
 }
 
 /// A leader fails this often, and campaigns again each time.
@@ -284,7 +284,7 @@ fn notes_are_limited_for_each_application_and_swept() {
     activity.grants.note(Token::from_u64(20_001), application(&activity, "many"), Time::ZERO, standby);
     let mut swept = Vec::new();
     for _ in 0..12 {
-        activity.grants.sweep(|notes| {
+        activity.sweep(|notes| {
             swept.extend(notes.iter().map(|(token, _)| token.as_u64()));
             notes.iter().map(|(token, _)| *token).collect()
         });

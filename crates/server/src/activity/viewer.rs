@@ -6,6 +6,7 @@ use lease::is_under;
 use serde::{Deserialize, Serialize};
 
 use super::elections::UnstableElection;
+use super::failing_leaders::FailingLeader;
 use super::figures::{Episode, Figures, Refusal};
 
 /// A reader's selection and rights. The default is a summary of everything.
@@ -36,9 +37,16 @@ impl Viewer {
     }
 
     pub(super) fn selects_election(&self, election: &UnstableElection) -> bool {
-        self.sees(&election.last_term)
-            && self.name.as_ref().is_none_or(|wanted| *wanted == election.application)
-            && self.own.as_ref().is_none_or(|(_, own)| *own == election.application)
+        self.sees(&election.last_term) && self.selects_name(&election.application)
+    }
+
+    pub(super) fn selects_leader(&self, leader: &FailingLeader) -> bool {
+        self.sees_lease(&leader.namespace, &leader.name) && self.selects_name(&leader.application)
+    }
+
+    fn selects_name(&self, application: &str) -> bool {
+        self.name.as_ref().is_none_or(|wanted| wanted == application)
+            && self.own.as_ref().is_none_or(|(_, own)| own == application)
     }
 
     /// A pool belongs to the application under whose name it is.
@@ -64,7 +72,7 @@ impl Viewer {
     /// Removes everything that names a lease which the reader may not see.
     pub(super) fn restrict(&self, figures: &mut Figures) {
         figures.recent_refusals.retain(|refusal| self.may_read(refusal));
-        figures.refused_schedule.take_if(|refusal| !self.may_read(refusal));
+        figures.refused_schedule.take_if(|job| !self.sees_lease(&job.namespace, &job.name));
         figures.slow_waits.retain(|wait| self.sees(wait));
         for hour in &mut figures.hours {
             hour.waits.retain(|wait| self.sees(wait));

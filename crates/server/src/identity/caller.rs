@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use api::calls::Reply;
 use api::wire::{Code, Problem};
-use lease::{CredentialId, Holder, Role};
+use lease::{CredentialId, Holder, Key, Role};
 use replica::shares::{Account, Exhausted, Resource, Slot};
 
 use super::inflight_quota::InflightQuota;
@@ -108,12 +108,17 @@ impl Caller {
     /// Counts an error response. The access control counts denials itself, because it knows more.
     pub(crate) fn record_refusal(&self, problem: &Problem) {
         let Some(application) = self.application.as_ref().filter(|_| !is_routine(problem)) else { return };
-        let Problem { code, message, field, .. } = problem;
-        let roots = self.principal.roots();
-        if matches!(field.as_deref(), Some("cron" | "zone")) {
-            application.record_refused_schedule(*code, message, roots, wall_millis());
-        } else if !matches!(code, Code::Forbidden | Code::Unauthenticated) {
-            application.record_refusal(*code, message, roots, wall_millis());
+        if !matches!(problem.code, Code::Forbidden | Code::Unauthenticated) {
+            application.record_refusal(problem.code, &problem.message, self.principal.roots(), wall_millis());
+        }
+    }
+
+    /// Notes the job, if the problem is its cron expression or its time zone.
+    pub(crate) fn record_refused_schedule(&self, job: &Key, problem: &Problem) {
+        if let Some(application) = &self.application
+            && matches!(problem.field.as_deref(), Some("cron" | "zone"))
+        {
+            application.record_refused_schedule(job, &problem.message, wall_millis());
         }
     }
 

@@ -76,6 +76,7 @@ fn one_application() -> crate::ActivityReport {
         since_ms: 0,
         terms: 4,
         last_term,
+        last_error: None,
     });
     report.troubled_shards.push(crate::TroubledShards { unowned: 1, failing: 1, ..Default::default() });
     report

@@ -321,7 +321,7 @@ impl Service {
             Call::Search(search) => self.find(caller, &search, responder),
             Call::Report(report) => self.propose(caller, self.prepare_report(caller, report), responder),
             Call::ReportAttempt(it) => self.propose(caller, self.prepare_attempt(caller, it), responder),
-            Call::RegisterJob(it) => self.propose(caller, self.prepare_registration(&it), responder),
+            Call::RegisterJob(it) => self.propose(caller, self.prepare_registration(caller, &it), responder),
             Call::Jobs(jobs) => self.jobs(caller, &jobs, Listing::Attempts, responder),
             Call::JobRecords(jobs) => self.jobs(caller, &jobs, Listing::Records, responder),
             Call::ForgetJob(forget) => self.propose(caller, prepare::forget_job(forget), responder),

@@ -191,7 +191,7 @@ impl Service {
         }
         activity.rows.run_upkeep(now_ms);
         self.shards.run_upkeep(now_ms, |pool, slots| self.slots_of(pool, slots));
-        activity.grants.sweep(|notes| {
+        activity.sweep(|notes| {
             self.map_in_table(notes, |table, now, &(token, since)| {
                 // A follower can learn of a grant before it has applied it.
                 (since < now && table.grant(token).is_none()).then_some(token)

@@ -61,8 +61,8 @@ pub(crate) struct Plan {
     pub(crate) is_changing: bool,
     /// A holder that has slots but no waiter. Nothing moves while there is one.
     pub(crate) absent_holder: Option<String>,
-    /// Another size that a waiter gives the pool. Nothing moves while there is one.
-    pub(crate) other_size: Option<u32>,
+    /// A waiter that gives the pool another size. Nothing moves while there is one.
+    pub(crate) other_size: Option<Waiter>,
 }
 
 #[derive(Default)]
@@ -119,7 +119,7 @@ impl Plan {
             shares: shares.into_iter().map(|(holder, share)| (holder.to_owned(), share)).collect(),
             moves,
             absent_holder,
-            other_size: other_size.map(|waiter| waiter.slots),
+            other_size: other_size.cloned(),
         }
     }
 

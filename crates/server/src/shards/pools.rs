@@ -48,6 +48,9 @@ pub struct TroubledShards {
     /// Another worker's count. The two can then process the same key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_slots: Option<u32>,
+    /// A worker with that count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_holder: Option<String>,
     /// When a worker last polled.
     pub last_poll_ms: u64,
 }
@@ -137,7 +140,8 @@ impl Pools {
         }
         let stuck = pool.obstacle.as_ref().filter(|(_, since_ms)| now_ms >= since_ms + STUCK_AFTER_MS);
         pool.summary.stuck_holder = stuck.map(|(obstacle, _)| obstacle.holder.clone());
-        pool.summary.other_slots = plan.other_size;
+        pool.summary.other_slots = plan.other_size.as_ref().map(|waiter| waiter.slots);
+        pool.summary.other_holder = plan.other_size.as_ref().map(|waiter| waiter.holder.clone());
     }
 
     pub(crate) fn stuck_holder(&self, key: &Key) -> Option<String> {
@@ -202,6 +206,7 @@ impl Pool {
         if self.plan.take_if(|(_, at_ms)| now_ms.abs_diff(*at_ms) > 2 * POLL_MAX_MS).is_some() {
             self.obstacle = None;
             self.summary.other_slots = None;
+            self.summary.other_holder = None;
             self.summary.stuck_holder = None;
         }
     }

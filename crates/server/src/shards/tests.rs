@@ -59,7 +59,8 @@ fn nothing_moves_beside_a_free_slot_an_absent_holder_or_another_size() {
     let mut pool = uneven();
     pool.waiters.push(waiter("c", 1_000, 16));
     let plan = Plan::new(&pool);
-    assert_eq!((plan.moves.len(), plan.other_size), (0, Some(16)));
+    let other = plan.other_size.unwrap();
+    assert_eq!((plan.moves.len(), other.slots, other.holder.as_str()), (0, 16, "c"));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use api::wire::Problem;
 use futures_util::future::join_all;
 use lease::Role;
 
-use crate::activity::{ActivityReport, Viewer};
+use crate::activity::{ActivityReport, RefusedSchedule, Viewer};
 use crate::identity::{Caller, Operation};
 use crate::os::clock::wall_millis;
 use crate::service::peer_query::{PeerQuery, admit};
@@ -51,6 +51,21 @@ impl Service {
         let mut report = self.access_control.activity.report(viewer, wall_millis());
         report.troubled_shards = self.shards.troubled();
         report.troubled_shards.retain(|pool| viewer.selects_pool(&pool.namespace, &pool.name));
+        for application in &mut report.applications {
+            application.figures.refused_schedule.take_if(|refusal| self.is_repaired(refusal));
+        }
         report
+    }
+
+    /// Whether the job has registered a schedule since the refusal. Accepted polls prove nothing,
+    /// because they may come from the replicas that a deployment replaces.
+    fn is_repaired(&self, refusal: &RefusedSchedule) -> bool {
+        let Ok(key) = parse::key(&refusal.namespace, &refusal.name) else { return false };
+        let mut registered_at_ms = None;
+        self.backend.peek(&mut |table, _| {
+            let record = table.jobs().get(&key.namespace, key.name.as_str()).map(|job| job.record());
+            registered_at_ms = record.and_then(|record| record.registration.as_ref()?.registered_at_ms);
+        });
+        registered_at_ms > Some(refusal.at_ms)
     }
 }

@@ -50,9 +50,15 @@ impl Service {
         prepare::report(caller, report, parsed, Some(details))
     }
 
-    pub(in crate::service) fn prepare_registration(&self, call: &RegisterJob) -> PrepareResult<Draft> {
+    pub(in crate::service) fn prepare_registration(
+        &self,
+        caller: &Caller,
+        call: &RegisterJob,
+    ) -> PrepareResult<Draft> {
         let key = parse::key(&call.namespace, &call.name)?;
-        let schedule = Schedule::parse(&call.cron, &call.zone)?.text().clone();
+        let schedule = Schedule::parse(&call.cron, &call.zone);
+        let schedule = schedule.inspect_err(|problem| caller.record_refused_schedule(&key, problem))?;
+        let schedule = schedule.text().clone();
         let change = JobChange::Register { is_respelled: self.is_respelled(&key, &schedule), schedule };
         prepare::change_job(key, parse::wall_time("now_ms", call.now_ms)?, change, call.deadline_ms)
     }

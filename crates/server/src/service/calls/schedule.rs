@@ -28,7 +28,8 @@ impl Service {
         // Otherwise the caller would sleep that much beyond its scheduled time.
         request.now_ms = request.now_ms.saturating_add(arrived.elapsed().as_millis() as u64);
         let (key, _permit) = self.admit_runner(caller, &request)?;
-        let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
+        let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await;
+        let schedule = schedule.inspect_err(|problem| caller.record_refused_schedule(&key, problem))?;
         let began = Instant::now();
         if !self.is_current_for(&key, &schedule, &request) {
             self.read_barrier_at(SCHEDULES_SINCE).await?;

@@ -109,9 +109,9 @@ impl Service {
 
     fn warnings(&self, pool: &Key, plan: &Plan) -> Vec<String> {
         let name = pool.name.as_str();
-        let size = plan.other_size.iter().map(|slots| {
+        let size = plan.other_size.iter().map(|Waiter { holder, slots, .. }| {
             format!(
-                "{name:?} has {} shards here, and {slots} at another worker, so the two can process the same \
+                "{name:?} has {} shards here, and {slots} at the worker {holder:?}, so the two can process the same \
                  key, and nothing is balanced: give all workers the same count",
                 plan.slots
             )
