@@ -119,7 +119,9 @@ class Debian(Case):
 
     def test_upgrade_moves_the_unit_and_keeps_it_enabled(self) -> None:
         self.sh(f"git -C '{ROOT}' archive {EARLIER_RELEASE} | tar --extract")
-        earlier = self.sh(f"COMPRESSION=1 OUT=. deploy/debian/build '{TENURE_BIN}' 0")
+        # That release's script fails if it finds a compiler's own libgcc, which is in no package.
+        libraries = "LD_LIBRARY_PATH=/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)"
+        earlier = self.sh(f"{libraries} COMPRESSION=1 OUT=. deploy/debian/build '{TENURE_BIN}' 0")
         sh = Machine(self.folder / "machine")
         self.addCleanup(sh.kill)
         shutil.copy(earlier, sh.root / "srv/earlier.deb")
