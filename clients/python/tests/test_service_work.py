@@ -105,7 +105,7 @@ class Leaders(ServiceTest):
     def test_call_that_hangs_keeps_the_leaders_own_value(self):
         def work(guard):
             if not calls:
-                guard.set_value("address")
+                guard.set_value("failing: replica lag")
             wait_for(may_end)
             calls.append(guard)
 
@@ -118,7 +118,7 @@ class Leaders(ServiceTest):
         may_end.set()
         until("later calls", lambda: len(calls) > 20)
         lease = self.server.ask(f"/v1/leases/default/{self.lease('a')}")
-        self.assertEqual(lease["held"].get("value"), "address")
+        self.assertEqual(lease["held"].get("value"), "failing: replica lag")
 
     def test_every_end_of_a_call_leads_to_a_new_term(self):
         async def exits():

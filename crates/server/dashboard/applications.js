@@ -89,7 +89,8 @@ function unstableItem({ terms, since_ms, last_term: last, last_error: error }, n
   return problemItem(
     last,
     "leaders keep stopping",
-    `${plural(terms, "short term")} since ${ago(since_ms, now)}, the last ${ago(last.at_ms, now)} · `,
+    `${plural(terms, "short term")}, the first ${ago(since_ms, now)}, `,
+    `the last ${ago(last.at_ms, now)} · `,
     ...(error ? [userText(error), " · "] : []),
     "Read the log of ",
     userText(last.holder),

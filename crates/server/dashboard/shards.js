@@ -37,8 +37,9 @@ export function troubledItem(pool, now) {
   const problems = [
     pool.other_holder && [
       userText(pool.other_holder),
-      ` has the count ${pool.other_slots}, and another worker has ${slots}, `,
-      "so they can process the same key",
+      ` has the count ${pool.other_slots}, and `,
+      pool.holder ? userText(pool.holder) : "another worker",
+      ` has ${slots}, so they can process the same key`,
     ],
     unowned > 0 && [`${count(unowned)} of ${count(slots)} have no owner; last worker ${since} ago`],
     first && [

@@ -320,6 +320,7 @@ export interface TroubledShards extends LeaseKey {
   stuck_holder?: string;
   other_slots?: number;
   other_holder?: string;
+  holder?: string;
   last_poll_ms: number;
 }
 

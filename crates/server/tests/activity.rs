@@ -1,7 +1,5 @@
 //! The evidence that remains after an incident: `/v1/activity`, its metrics, and the second audit log.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use serde_json::{Value, json};
 use support::guarded::Guarded;
 use support::{Session, ask, call, until};
@@ -30,6 +28,10 @@ fn release(guarded: &Guarded, name: &str) {
 fn hold_and_release(guarded: &Guarded, session: &mut Session, name: &str, more: &Value) {
     ask(session, 1, "acquire", acquire(name, "pod-1", more));
     release(guarded, name);
+}
+
+fn now_ms(guarded: &Guarded) -> u64 {
+    guarded.get(Some(&guarded.admin), "/v1/activity").json()["now_ms"].as_u64().unwrap()
 }
 
 fn metrics(guarded: &Guarded) -> String {
@@ -95,9 +97,9 @@ fn leader_reports_its_problem_in_its_value() {
     let mut session = guarded.session(&token);
     let activity = |token: &str| guarded.get(Some(token), "/v1/activity").json();
     let mut seq = 0;
-    let mut take = |name: &str, standby: bool| {
+    let mut take = |name: &str| {
         seq += 1;
-        let more = json!({"standby": standby, "instance": "6", "seq": seq});
+        let more = json!({"standby": true, "instance": "6", "seq": seq.to_string()});
         ask(&mut session, 1, "acquire", acquire(name, "pod-1", &more));
     };
     let set_value = |name: &str, value: &str| {
@@ -106,9 +108,9 @@ fn leader_reports_its_problem_in_its_value() {
         let body = json!({"namespace": "prod", "name": name, "token": token_of_grant, "instance": "6", "value": value});
         assert_eq!(guarded.post(Some(&token), "/v1/extend", &body).status, 200);
     };
-    take("billing/lock", false);
-    set_value("billing/lock", "failing: only a value");
-    take("billing/leader", true);
+    take("billing/pool/0");
+    set_value("billing/pool/0", "failing: a shard");
+    take("billing/leader");
     set_value("billing/leader", "failing: it hangs");
     let leaders = activity(&token)["failing_leaders"].clone();
     assert_eq!(leaders.as_array().unwrap().len(), 1, "{leaders}");
@@ -119,7 +121,7 @@ fn leader_reports_its_problem_in_its_value() {
     for _ in 0..4 {
         set_value("billing/leader", "failing: KeyError");
         release(&guarded, "billing/leader");
-        take("billing/leader", true);
+        take("billing/leader");
     }
     let report = activity(&token);
     assert_eq!(report["failing_leaders"], json!([]));
@@ -131,12 +133,15 @@ fn revoked_term_is_no_failure() {
     let guarded = Guarded::start();
     let (_, token) = app(&guarded, "billing", json!({}));
     let mut session = guarded.session(&token);
-    for _ in 0..4 {
+    for is_now in [true, false].repeat(4) {
         ask(&mut session, 1, "acquire", acquire("billing/leader", "pod-1", &json!({"standby": true})));
         let lease = guarded.get(Some(&token), "/v1/leases/prod/billing/leader").json();
         let grant = &lease["held"]["token"];
-        let body = json!({"namespace": "prod", "name": "billing/leader", "token": grant, "now": true});
+        let body = json!({"namespace": "prod", "name": "billing/leader", "token": grant, "now": is_now});
         assert_eq!(guarded.post(Some(&guarded.admin), "/v1/revoke", &body).status, 200);
+        if !is_now {
+            release(&guarded, "billing/leader");
+        }
     }
     assert_eq!(guarded.get(Some(&token), "/v1/activity").json()["unstable_elections"], json!([]));
 }
@@ -276,16 +281,29 @@ fn routine_refusals_are_left_out_and_a_refused_schedule_is_kept() {
 fn refused_schedule_ends_when_its_job_registers() {
     let guarded = Guarded::start();
     let (_, token) = app(&guarded, "billing", json!({}));
-    let now_ms = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
     let register = |name: &str, cron: &str| {
-        let job = json!({"namespace": "prod", "name": name, "cron": cron, "zone": "UTC", "now_ms": now_ms()});
+        let job = json!({"namespace": "prod", "name": name, "cron": cron, "zone": "UTC", "now_ms": now_ms(&guarded)});
         guarded.post(Some(&token), "/v1/jobs/register", &job).status
     };
     let refusal = || row(&guarded, &token, "billing")["refused_schedule"].clone();
     assert_eq!([register("billing/a", "@daily"), register("billing/a", "0 25 * * *")], [204, 400]);
     assert_eq!(register("billing/b", "@daily"), 204);
     let refused_ms = refusal()["at_ms"].as_u64().unwrap();
-    until("the next millisecond", || now_ms() > refused_ms);
+    until("the next millisecond", || now_ms(&guarded) > refused_ms);
     assert_eq!(register("billing/a", "0 23 * * *"), 204);
     assert_eq!(refusal(), Value::Null);
+}
+
+#[test]
+fn schedule_that_a_plan_refuses_is_kept() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    // A leap day has longer gaps than any cooldown.
+    for (name, cron) in [("billing/hour", "0+25+*+*+*"), ("billing/leap", "0+0+29+2+*")] {
+        let now = now_ms(&guarded);
+        let query = format!("namespace=prod&name={name}&cron={cron}&zone=UTC&now_ms={now}&started_ms={now}");
+        let (_, _, message) = guarded.get(Some(&token), &format!("/v1/jobs/plan?{query}")).problem();
+        let refusal = &row(&guarded, &token, "billing")["refused_schedule"];
+        assert_eq!((&refusal["name"], &refusal["message"]), (&json!(name), &json!(message)));
+    }
 }

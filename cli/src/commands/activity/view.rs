@@ -145,9 +145,10 @@ fn shard_warning(pool: &TroubledShards, now_ms: u64) -> String {
     }
     if let (Some(other), Some(holder)) = (pool.other_slots, &pool.other_holder) {
         troubles.push(format!(
-            "{} has the count {other}, and another worker has {}, so they can process the same key; give \
+            "{} has the count {other}, and {} has {}, so they can process the same key; give \
              all the same count.",
             quoted(holder),
+            pool.holder.as_deref().map_or("another worker".to_owned(), quoted),
             pool.slots,
         ));
     }

@@ -46,7 +46,7 @@ impl Reloads {
             return Ok(true);
         }
         self.report(JobEnd::SUCCEEDED, None).await?;
-        // A lost report is no error, so only a read can confirm it.
+        // That call also succeeds if the report is lost, so read the job again.
         self.shows_no_failure().await
     }
 

@@ -118,6 +118,8 @@ class Leader(Task):
         self._every, self._stop_margin, self._restart_after = every, stop_margin, restart_after
         self._election = context.session.election(name, ttl=ttl, value=value)
         self._value = value
+        #: The values that `_publish` may replace. Any other is the program's own.
+        self._published = {""}
         #: When the running call began, on `native.monotonic()`.
         self._call_began: float | None = None
 
@@ -145,17 +147,18 @@ class Leader(Task):
             self._call_repeatedly(guard)
         except Exception as error:
             has_ended.set()
-            # The error must reach the log, also if the lease is lost meanwhile.
-            with contextlib.suppress(TenureError, Cancelled):
-                self._publish(guard, FAILURE_PREFIX + type_of(error))
+            if not self._is_stopping and guard.ending is None:
+                # The error must reach the log, also if the lease is lost meanwhile.
+                with contextlib.suppress(TenureError, Cancelled):
+                    self._publish(guard, FAILURE_PREFIX + type_of(error))
             raise
         finally:
             has_ended.set()
 
     def _publish(self, guard: Guard, value: str) -> None:
         """Sets a value for the dashboard, unless the program uses the value itself."""
-        last = guard._inner._last_value
-        if not self._value and (not last or last.startswith(FAILURE_PREFIX)):
+        if not self._value and guard._inner._last_value in self._published:
+            self._published.add(value)
             guard.set_value(value)
 
     def _call_repeatedly(self, guard: Guard) -> None:

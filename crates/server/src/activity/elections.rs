@@ -35,7 +35,7 @@ pub struct UnstableElection {
     pub terms: u64,
     /// The last of them. It names the lease.
     pub last_term: Episode,
-    /// What followed `failing: ` in the value of that term.
+    /// The error of that term: its value without `failing: `.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
 }

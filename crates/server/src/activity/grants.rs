@@ -60,13 +60,12 @@ impl Grants {
         }
     }
 
-    /// The application of a grant that a standby has won.
-    pub(super) fn leader(&self, token: Token) -> Option<Arc<Application>> {
-        let notes = locked(&self.notes);
-        notes
-            .get(&token)
-            .filter(|note| note.purpose != Purpose::Lock)
-            .map(|note| Arc::clone(&note.application))
+    /// Drops the note of a standby's grant, so that its end counts as no term.
+    pub(super) fn forget_term(&self, token: Token) {
+        let is_term = locked(&self.notes).get(&token).is_some_and(|note| note.purpose != Purpose::Lock);
+        if is_term {
+            self.take(token);
+        }
     }
 
     pub(super) fn take(&self, token: Token) -> Option<Note> {
@@ -76,19 +75,16 @@ impl Grants {
     }
 
     /// Checks the next notes, and drops those whose end this member has missed, as in a snapshot.
-    /// Returns their tokens.
     /// `ended` gets tokens with their starts, and returns those that have ended. It runs without a lock.
-    pub(super) fn sweep(&self, ended: impl FnOnce(&[(Token, Time)]) -> Vec<Token>) -> Vec<Token> {
+    pub(crate) fn sweep(&self, ended: impl FnOnce(&[(Token, Time)]) -> Vec<Token>) {
         let after = locked(&self.cursor).map_or(Bound::Unbounded, Bound::Excluded);
         let notes = locked(&self.notes);
         let next = notes.range((after, Bound::Unbounded)).map(|(token, note)| (*token, note.since));
         let next: Vec<_> = next.take(CHECKS_MAX).collect();
         drop(notes);
         *locked(&self.cursor) = next.get(CHECKS_MAX - 1).map(|(token, _)| *token);
-        let ended = ended(&next);
-        for token in &ended {
-            self.take(*token);
+        for token in ended(&next) {
+            self.take(token);
         }
-        ended
     }
 }

@@ -6,7 +6,7 @@
 //! calls, refusals, waits ──────────────▶ Application ─▶ its row of Figures, or the row `other`
 //! grant ─▶ Grants ─▶ its end ─┬─ a lock's ──▲
 //!                             └─ a standby's ─▶ Elections
-//! a standby's value ─▶ FailingLeaders ───────────────▲
+//! a value `failing: …` ─▶ FailingLeaders ───────────▲
 //! ```
 //!
 //! All of it is in memory, has a fixed limit, and affects no decision about a lease. Times are
@@ -28,8 +28,7 @@ mod viewer;
 
 use std::sync::Mutex;
 
-use api::calls::SHARD_FAILURE_PREFIX;
-use lease::{End, EndReason, Event, EventKind, Key, Time, Token, Value};
+use lease::{End, EndReason, Event, EventKind, Key};
 
 pub(crate) use application::Application;
 pub(crate) use clients::ClientUse;
@@ -53,7 +52,7 @@ pub(crate) struct Activity {
     pub(crate) rows: Rows,
     pub(crate) grants: Grants,
     pub(crate) elections: Elections,
-    failing_leaders: FailingLeaders,
+    pub(crate) failing_leaders: FailingLeaders,
     /// When [`Activity::is_upkeep_due`] last returned true.
     upkeep_ms: Mutex<u64>,
 }
@@ -67,13 +66,18 @@ impl Activity {
         for event in events {
             match &event.what {
                 EventKind::Ended { key, end } => self.on_end(key, end, &now_ms),
-                EventKind::Valued { key, token, value } => self.on_value(key, *token, value, &now_ms),
+                EventKind::Valued { key, token, value } => {
+                    self.failing_leaders.on_value(key, *token, value, &now_ms)
+                }
+                // An operator's revoke is a repair, and no failure of the leader.
+                EventKind::Ending { token, .. } => self.grants.forget_term(*token),
                 _ => {}
             }
         }
     }
 
     fn on_end(&self, key: &Key, end: &End, now_ms: impl Fn() -> u64) {
+        let error = self.failing_leaders.remove(end.token).map(|leader| leader.error);
         let Some(grant) = self.grants.take(end.token) else { return };
         // Its holder never believed in it.
         if end.why == EndReason::Unconfirmed {
@@ -84,36 +88,10 @@ impl Activity {
         let episode = || Episode::of_hold(key, end, held.as_millis() as u64, now_ms);
         match grant.purpose {
             Purpose::Lock => grant.application.record_hold(held.as_nanos() as u64, now_ms, episode),
+            Purpose::Standby { .. } if matches!(end.why, EndReason::Revoked(_)) => {}
             Purpose::Standby { arrived_ms } => {
-                let error = self.failing_leaders.remove(end.token).map(|leader| leader.error);
-                // An operator's revoke is a repair, and no failure of the leader.
-                if !matches!(end.why, EndReason::Revoked(_)) {
-                    self.elections.record_term(key, &grant.application.name, arrived_ms, episode(), error);
-                }
+                self.elections.record_term(key, &grant.application.name, arrived_ms, episode(), error)
             }
-        }
-    }
-
-    fn on_value(&self, key: &Key, token: Token, value: &Value, now_ms: impl Fn() -> u64) {
-        let Some(error) = value.as_str().strip_prefix(SHARD_FAILURE_PREFIX) else {
-            self.failing_leaders.remove(token);
-            return;
-        };
-        let Some(application) = self.grants.leader(token) else { return };
-        let leader = FailingLeader {
-            application: application.name.to_string(),
-            namespace: key.namespace.as_str().to_owned(),
-            name: key.name.as_str().to_owned(),
-            error: error.to_owned(),
-            since_ms: now_ms(),
-        };
-        self.failing_leaders.insert(token, leader);
-    }
-
-    /// Drops the notes of grants whose end this member has missed. See [`Grants::sweep`].
-    pub(crate) fn sweep(&self, ended: impl FnOnce(&[(Token, Time)]) -> Vec<Token>) {
-        for token in self.grants.sweep(ended) {
-            self.failing_leaders.remove(token);
         }
     }
 
@@ -136,7 +114,7 @@ impl Activity {
             bounds_ms: BOUNDS_MS.to_vec(),
             applications: self.rows.report(viewer),
             unstable_elections: elections.filter(|it| viewer.selects_election(it)).collect(),
-            failing_leaders: leaders.filter(|it| viewer.selects_leader(it)).collect(),
+            failing_leaders: leaders.filter(|it| viewer.selects_lease(&it.namespace, &it.name)).collect(),
             troubled_shards: Vec::new(),
             silent_members: Vec::new(),
         }

@@ -79,10 +79,11 @@ impl ActivityReport {
     pub(crate) fn merged(mut self, others: Vec<ActivityReport>, has_details: bool) -> ActivityReport {
         let mut rows = std::mem::take(&mut self.applications);
         let mut elections = std::mem::take(&mut self.unstable_elections);
+        let mut leaders = std::mem::take(&mut self.failing_leaders);
         let mut pools = std::mem::take(&mut self.troubled_shards);
         for other in others {
             pools.extend(other.troubled_shards);
-            self.failing_leaders.extend(other.failing_leaders);
+            leaders.extend(other.failing_leaders);
             rows.extend(other.applications);
             elections.extend(other.unstable_elections);
         }
@@ -104,6 +105,8 @@ impl ActivityReport {
                 own.last_error = other.last_error;
             }
         });
+        let lease_of = |it: &FailingLeader| (it.namespace.clone(), it.name.clone());
+        self.failing_leaders = merge_by(leaders, lease_of, |_, _| {});
         let pool_of = |it: &TroubledShards| (it.namespace.clone(), it.name.clone());
         self.troubled_shards = merge_by(pools, pool_of, |own, other| {
             own.last_poll_ms = own.last_poll_ms.max(other.last_poll_ms);
@@ -111,6 +114,7 @@ impl ActivityReport {
                 own.slots = other.slots;
                 own.other_slots = other.other_slots;
                 own.other_holder = other.other_holder;
+                own.holder = other.holder;
             }
             own.stuck_holder = own.stuck_holder.take().or(other.stuck_holder);
         });

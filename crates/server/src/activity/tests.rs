@@ -284,7 +284,7 @@ fn notes_are_limited_for_each_application_and_swept() {
     activity.grants.note(Token::from_u64(20_001), application(&activity, "many"), Time::ZERO, standby);
     let mut swept = Vec::new();
     for _ in 0..12 {
-        activity.sweep(|notes| {
+        activity.grants.sweep(|notes| {
             swept.extend(notes.iter().map(|(token, _)| token.as_u64()));
             notes.iter().map(|(token, _)| *token).collect()
         });

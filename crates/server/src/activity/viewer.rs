@@ -6,7 +6,6 @@ use lease::is_under;
 use serde::{Deserialize, Serialize};
 
 use super::elections::UnstableElection;
-use super::failing_leaders::FailingLeader;
 use super::figures::{Episode, Figures, Refusal};
 
 /// A reader's selection and rights. The default is a summary of everything.
@@ -37,20 +36,13 @@ impl Viewer {
     }
 
     pub(super) fn selects_election(&self, election: &UnstableElection) -> bool {
-        self.sees(&election.last_term) && self.selects_name(&election.application)
+        self.sees(&election.last_term)
+            && self.name.as_ref().is_none_or(|wanted| *wanted == election.application)
+            && self.own.as_ref().is_none_or(|(_, own)| *own == election.application)
     }
 
-    pub(super) fn selects_leader(&self, leader: &FailingLeader) -> bool {
-        self.sees_lease(&leader.namespace, &leader.name) && self.selects_name(&leader.application)
-    }
-
-    fn selects_name(&self, application: &str) -> bool {
-        self.name.as_ref().is_none_or(|wanted| wanted == application)
-            && self.own.as_ref().is_none_or(|(_, own)| own == application)
-    }
-
-    /// A pool belongs to the application under whose name it is.
-    pub(crate) fn selects_pool(&self, namespace: &str, name: &str) -> bool {
+    /// A pool or a failing leader belongs to the application under whose name it is.
+    pub(crate) fn selects_lease(&self, namespace: &str, name: &str) -> bool {
         self.sees_lease(namespace, name) && self.name.as_ref().is_none_or(|wanted| is_under(wanted, name))
     }
 

@@ -191,11 +191,14 @@ impl Service {
         }
         activity.rows.run_upkeep(now_ms);
         self.shards.run_upkeep(now_ms, |pool, slots| self.slots_of(pool, slots));
-        activity.sweep(|notes| {
+        activity.grants.sweep(|notes| {
             self.map_in_table(notes, |table, now, &(token, since)| {
                 // A follower can learn of a grant before it has applied it.
                 (since < now && table.grant(token).is_none()).then_some(token)
             })
+        });
+        activity.failing_leaders.sweep(|tokens| {
+            self.map_in_table(tokens, |table, _, &token| table.grant(token).is_none().then_some(token))
         });
         activity.elections.clear_stable(now_ms, |keys| {
             self.map_in_table(keys, |table, now, key| {

@@ -63,6 +63,8 @@ pub(crate) struct Plan {
     pub(crate) absent_holder: Option<String>,
     /// A waiter that gives the pool another size. Nothing moves while there is one.
     pub(crate) other_size: Option<Waiter>,
+    /// If there is one: a waiter that gives it the size `slots`.
+    pub(crate) same_size: Option<Waiter>,
 }
 
 #[derive(Default)]
@@ -120,6 +122,7 @@ impl Plan {
             moves,
             absent_holder,
             other_size: other_size.cloned(),
+            same_size: other_size.and_then(|_| pool.waiters.iter().find(|it| it.slots == slots).cloned()),
         }
     }
 

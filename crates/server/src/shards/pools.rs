@@ -51,6 +51,9 @@ pub struct TroubledShards {
     /// A worker with that count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_holder: Option<String>,
+    /// If the counts differ: a worker with the count `slots`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holder: Option<String>,
     /// When a worker last polled.
     pub last_poll_ms: u64,
 }
@@ -141,6 +144,7 @@ impl Pools {
         let stuck = pool.obstacle.as_ref().filter(|(_, since_ms)| now_ms >= since_ms + STUCK_AFTER_MS);
         pool.summary.stuck_holder = stuck.map(|(obstacle, _)| obstacle.holder.clone());
         pool.summary.other_slots = plan.other_size.as_ref().map(|waiter| waiter.slots);
+        pool.summary.holder = plan.same_size.as_ref().map(|waiter| waiter.holder.clone());
         pool.summary.other_holder = plan.other_size.as_ref().map(|waiter| waiter.holder.clone());
     }
 
@@ -207,6 +211,7 @@ impl Pool {
             self.obstacle = None;
             self.summary.other_slots = None;
             self.summary.other_holder = None;
+            self.summary.holder = None;
             self.summary.stuck_holder = None;
         }
     }

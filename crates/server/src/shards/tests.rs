@@ -61,6 +61,7 @@ fn nothing_moves_beside_a_free_slot_an_absent_holder_or_another_size() {
     let plan = Plan::new(&pool);
     let other = plan.other_size.unwrap();
     assert_eq!((plan.moves.len(), other.slots, other.holder.as_str()), (0, 16, "c"));
+    assert_eq!(plan.same_size.unwrap().holder, "a");
 }
 
 #[test]

@@ -50,7 +50,7 @@ impl Service {
     pub(crate) fn local_activity(&self, viewer: &Viewer) -> ActivityReport {
         let mut report = self.access_control.activity.report(viewer, wall_millis());
         report.troubled_shards = self.shards.troubled();
-        report.troubled_shards.retain(|pool| viewer.selects_pool(&pool.namespace, &pool.name));
+        report.troubled_shards.retain(|pool| viewer.selects_lease(&pool.namespace, &pool.name));
         for application in &mut report.applications {
             application.figures.refused_schedule.take_if(|refusal| self.is_repaired(refusal));
         }

@@ -46,7 +46,8 @@ impl Service {
         let latest = schedule.until(request.now_ms).next().map(|it| it.key);
         let state = self.job_state(&key, latest.as_deref());
         let sleep_ms = self.polls.sleep_ms(Instant::now(), clock_ms);
-        let plan = plan(&schedule, &request, &state.at(clock_ms), sleep_ms)?;
+        let plan = plan(&schedule, &request, &state.at(clock_ms), sleep_ms);
+        let plan = plan.inspect_err(|problem| caller.record_refused_schedule(&key, problem))?;
         if plan.step.due.is_none() {
             self.polls.count(Instant::now());
         }
