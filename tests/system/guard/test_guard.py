@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from rig import ROOT
+from rig import ROOT, run
 
 OPTIMIZED = ROOT / "target/optimized/tenure"
 
@@ -29,7 +29,12 @@ def test_same_binary_passes() -> None:
     assert guard(OPTIMIZED) == 0
 
 
-def test_slower_binary_fails(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_slower_binary_fails(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    library, source = tmp_path / "slow_sync.so", Path(__file__).with_name("slow_sync.c")
+    run("cc", "-std=c23", "-Wall", "-Wextra", "-shared", "-fPIC", "-o", library, source)
+    monkeypatch.setenv("SLOW_SYNC", str(library))
     file = tmp_path / "report.json"
     assert guard(Path(__file__).with_name("slower"), "--json", file) == 1
     assert "\nslower: extend instructions_per_op" in f"\n{capfd.readouterr().out}"
