@@ -57,22 +57,19 @@ pub(crate) fn parse(cron: &str) -> Result<(Name, CronPattern), Problem> {
     let parsed = parser.parse(normal.as_str()).map_err(|why| {
         let remedy = "use minutes 0-59, hours 0-23, days 1-31, months 1-12 and weekdays 0-7, and write a \
                       range that wraps as two, such as 22-23,0-2";
-        let fault = wrong_field(&parser, normal.as_str()).unwrap_or_else(|| format!("is invalid ({why})"));
-        invalid(cron, format!("{fault}: {remedy}"))
+        let field = wrong_field(&parser, normal.as_str()).unwrap_or_default();
+        invalid(cron, format!("is invalid{field} ({why}): {remedy}"))
     })?;
     Ok((normal, parsed.pattern))
 }
 
-/// Describes the first field that the parser also refuses alone. The parser's errors name no field.
+/// Names the first field that the parser also refuses alone. The parser's errors name no field.
 fn wrong_field(parser: &CronParser, normal: &str) -> Option<String> {
     let names = ["minute", "hour", "day of month", "month", "day of week"];
     names.into_iter().zip(normal.split(' ')).enumerate().find_map(|(index, (name, field))| {
         let mut alone = ["*"; 5];
         alone[index] = field;
-        parser
-            .parse(&alone.join(" "))
-            .is_err()
-            .then(|| format!("is invalid in its {name}, {}", Quoted(field)))
+        parser.parse(&alone.join(" ")).is_err().then(|| format!(" in its {name}, {}", Quoted(field)))
     })
 }
 
