@@ -7,7 +7,7 @@ import signal
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
-from rig import ROOT, Member, Relay, Starting, Tenure, new_folder, run_tenure, time_limit
+from rig import Relay, Starting, Tenure, new_folder, time_limit
 from rig.overlap import reporting
 
 from .client import Client, start_client
@@ -41,17 +41,6 @@ class Case:
         stack = self.stack.enter_context(contextlib.ExitStack())
         async with Starting():
             return await asyncio.to_thread(Tenure, stack, size, **options)
-
-    async def new_member_at(self, version: int) -> Member:
-        """A cluster of one member, from the backup of an earlier cluster version."""
-        backup = ROOT / f"tests/released/data/{version}/backup"
-        data = f"--data={self.folder}/data"
-        stack = self.stack.enter_context(contextlib.ExitStack())
-        member = Member(stack, self.folder, ["--dev", data])
-        async with Starting():
-            await asyncio.to_thread(run_tenure, "restore", backup, data, "--allow-volatile-data")
-            await asyncio.to_thread(member.restart)
-        return member
 
     def new_relay(self, host: str = "127.0.0.1", port: int = 0) -> Relay:
         relay = Relay(host, port)

@@ -7,9 +7,8 @@ import pytest
 from rig.overlap import Loop
 
 from .capabilities.trial import TESTS as ROWS
-from .drivers import DRIVERS, EMPTY, JAVA_VIRTUAL, SYNC_PATHS, Driver
+from .drivers import COMMAND, DRIVERS, EMPTY, JAVA_VIRTUAL, SYNC_PATHS, Driver
 from .planted import BUGS
-from .rules.rig import OPT_IN
 from .rules.rig import TESTS as RULES
 from .servers import Servers
 
@@ -28,8 +27,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--driver", metavar="COMMAND")
     for option, choices in {
         "--lacks": {test.needs for test in RULES if test.needs},
-        "--has": OPT_IN,
-        "--client": {driver.name for driver in [*DRIVERS, *SYNC_PATHS, JAVA_VIRTUAL, EMPTY]},
+        "--client": {
+            driver.name for driver in [*DRIVERS, *SYNC_PATHS, JAVA_VIRTUAL, EMPTY, COMMAND]
+        },
         "--rule": {str(test.rule) for test in RULES},
         "--row": {test.row for test in ROWS},
         "--bug": {bug.name for bug in BUGS},

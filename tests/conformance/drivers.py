@@ -55,11 +55,9 @@ JAVA_LACKS = [
     "all",
     "campaign",
     "direct-slot",
-    "each",
     "fork",
     "libc-boot-clock",
     "observe",
-    "once",
     "patience",
     "queue",
     "slot",
@@ -83,5 +81,7 @@ SYNC_PATHS = [
     Driver(name, ["env", f"DRIVER_PATH={path}", *PYTHON, "--sync"])
     for name, path in {"python-sync": "loop", "python-short": "short"}.items()
 ]
+#: The command `tenure`. It speaks no driver protocol, and takes part only in the tests of secrets.
+COMMAND = Driver("command", [TENURE_BIN])
 #: A driver that supports nothing. Every test of the contract must fail with it.
 EMPTY = Driver("planted", ["sed", "-uE", r's/^(\{"id": [0-9]+).*/\1,"error":"unsupported"}/'])

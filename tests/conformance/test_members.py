@@ -1,4 +1,4 @@
-"""Tests the clients with members that are full, and with a cluster whose version rises."""
+"""Tests the clients with members that are full, or that have no quorum yet."""
 # promise:one-believer
 
 import asyncio
@@ -15,7 +15,6 @@ from .capabilities.trial import started
 from .case import Case, start_case
 from .client import DIRECT_TTL_MS, Client, success
 from .drivers import DRIVERS, EMPTY, Driver
-from .rules.direct import DIRECT_VERSION
 from .servers import Api, Server
 
 each_driver = pytest.mark.parametrize("driver", [driver.case() for driver in DRIVERS])
@@ -165,7 +164,7 @@ async def acquires_directly(client: Client, api: Api) -> bool:
 
 @overlap()
 @each_driver
-async def test_early_client_learns_the_first_version(driver: Driver) -> None:
+async def test_client_outlasts_the_start_of_a_new_cluster(driver: Driver) -> None:
     async with start_case(driver) as case:
         # One of three new members has no quorum, and so no version.
         tenure = await case.new_cluster(3)
@@ -185,18 +184,4 @@ async def test_early_client_learns_the_first_version(driver: Driver) -> None:
         await eventually(is_welcomed)
         await asyncio.to_thread(tenure.start)
         success(await waiter)
-        await eventually(lambda: acquires_directly(client, Api(first.url)), 25, pause_min=0.5)
-
-
-@pytest.mark.slow
-@overlap()
-@each_driver
-async def test_running_client_learns_of_an_upgrade(driver: Driver) -> None:
-    async with start_case(driver) as case:
-        member = await case.new_member_at(DIRECT_VERSION - 1)
-        api = Api(member.url)
-        client = await case.new_client(member.address)
-        await client.release(await client.take("acquire"))
-        assert (await api.ask("hello"))["cluster_version"] < DIRECT_VERSION
-        await api.ask("upgrade", to=DIRECT_VERSION)
-        await eventually(lambda: acquires_directly(client, api), 60, pause_min=2)
+        assert await acquires_directly(client, Api(first.url))

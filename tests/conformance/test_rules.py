@@ -17,10 +17,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     options = metafunc.config.option
     drivers = [driver for driver in DRIVERS if driver.name != "python-sync"] + SYNC_PATHS
     if options.driver:
-        lacks = [*options.lacks, *rules.OPT_IN.difference(options.has)]
-        if "occurrence" in lacks:
-            lacks.append("each")
-        drivers = [Driver("client", shlex.split(options.driver), lacks)]
+        drivers = [Driver("client", shlex.split(options.driver), options.lacks)]
     cases = []
     for test in sorted(rules.TESTS, key=lambda test: test.rule):
         for driver in drivers:

@@ -4,7 +4,7 @@ import time
 
 from rig import eventually
 
-from ..client import LONG_TTL_MS, Request, success
+from ..client import Request, success
 from ..fake.table import Json
 from ..servers import POLL_SECONDS, Api
 from .environment import YEARLY, new_token, token_id, with_token
@@ -14,7 +14,6 @@ from .trial import Caller, Trial, granted, refusal, row, started, until
 PATIENCE_SECONDS = 6
 #: The further fields that some waiting calls need.
 FIELDS: dict[str, Json] = {
-    "once": {"period_ms": LONG_TTL_MS},
     "occurrence": {"key": "k"},
     "slot": {"slots": 1},
 }
@@ -23,9 +22,7 @@ FIELDS: dict[str, Json] = {
 async def start_waiting(trial: Trial, client: Caller) -> dict[str, Request]:
     """Starts each kind of waiting call at `home`, and returns when all of them wait."""
     calls: dict[str, Request] = {}
-    for op in filter(
-        trial.has, ("acquire", "campaign", "lead", "once", "occurrence", "slot", "all")
-    ):
+    for op in filter(trial.has, ("acquire", "campaign", "lead", "occurrence", "slot", "all")):
         name = f"{trial.name}/{op}"
         lease = f"{name}/0" if op == "slot" else name
         await trial.occupy(lease)
@@ -68,7 +65,7 @@ async def waiting_calls_outlast_a_start_without_the_cluster(trial: Trial) -> Non
     client = await trial.new_client(relay.address, DRIVER_OPEN="1")
     calls = {
         op: client.ask(op, name=f"{trial.name}/{op}", **FIELDS.get(op, {}))
-        for op in ("lead", "observe", "acquire", "campaign", "once", "occurrence")
+        for op in ("lead", "observe", "acquire", "campaign", "occurrence")
         if trial.has(op)
     }
     lead = calls.pop("lead")

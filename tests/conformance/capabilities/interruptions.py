@@ -12,12 +12,6 @@ from .trial import Caller, Trial, row, started, until
 
 #: Well below the 3 s for which a close waits.
 LINGER_MS = 700
-#: The operation and the fields of each kind of job.
-KINDS: dict[str, Json] = {
-    "period": {"op": "once", "period_ms": LONG_TTL_MS},
-    "unit": {"op": "occurrence", "each": 3_600},
-    "key": {"op": "occurrence", "key": "k"},
-}
 
 
 @dataclass(frozen=True)
@@ -26,25 +20,14 @@ class Job:
 
     call: Request
     token: str
-    #: The job's own lease, and then its marker if it has one.
+    #: The job's own lease, and then its marker.
     leases: list[str]
 
 
-def kinds_of(trial: Trial) -> dict[str, Json]:
-    return {kind: fields for kind, fields in KINDS.items() if trial.has(fields["op"], *fields)}
-
-
-async def start_jobs(trial: Trial, client: Caller, **options: Any) -> list[Job]:
-    """Starts one job of each kind."""
-    jobs = []
-    for kind, fields in kinds_of(trial).items():
-        name = f"{trial.name}/{kind}"
-        request: dict[str, Any] = {"linger_ms": LINGER_MS} | fields | options
-        call = client.ask(name=name, **request)
-        response = success(await call.response)
-        markers = [] if kind == "period" else [f"{name}/for/{response['key']}"]
-        jobs.append(Job(call, response["token"], [name, *markers]))
-    return jobs
+async def start_job(trial: Trial, client: Caller, **options: Any) -> Job:
+    name = f"{trial.name}/job"
+    call = client.ask("occurrence", name=name, key="k", **{"linger_ms": LINGER_MS} | options)
+    return Job(call, success(await call.response)["token"], [name, f"{name}/for/k"])
 
 
 async def expect_failure(trial: Trial, client: Caller, job: Job) -> str:
@@ -56,49 +39,42 @@ async def expect_failure(trial: Trial, client: Caller, job: Job) -> str:
     return str(response["error"])
 
 
-async def expect_terminated_reports(trial: Trial) -> None:
-    jobs = (await trial.home.ask(f"jobs?prefix={trial.name}/"))["jobs"]
-    assert {job["attempts"][0]["state"] for job in jobs} == {"terminated"}, jobs
+async def expect_terminated_report(trial: Trial) -> None:
+    [job] = (await trial.home.ask(f"jobs?prefix={trial.name}/"))["jobs"]
+    assert job["attempts"][0]["state"] == "terminated", job
 
 
-async def expect_held(trial: Trial, jobs: list[Job]) -> None:
-    for job in jobs:
-        for name in job.leases:
-            assert await trial.home.held(name), f"{name} is free while its job still runs"
+async def expect_held(trial: Trial, job: Job) -> None:
+    for name in job.leases:
+        assert await trial.home.held(name), f"{name} is free while its job still runs"
 
 
 @row("cancel a job")
 async def cancelled_job_is_no_success(trial: Trial) -> None:
-    jobs = await start_jobs(trial, trial.client)
-    for job in jobs:
-        await trial.client.do("stop", call=job.call.id)
-    for job in jobs:
-        assert await expect_failure(trial, trial.client, job) == "interrupted"
-    await expect_terminated_reports(trial)
+    job = await start_job(trial, trial.client)
+    await trial.client.do("stop", call=job.call.id)
+    assert await expect_failure(trial, trial.client, job) == "interrupted"
+    await expect_terminated_report(trial)
 
 
 @row("cancel a job")
 async def job_that_returns_after_a_loss_is_no_success(trial: Trial) -> None:
-    jobs = await start_jobs(trial, trial.client, ttl_ms=9_000)
-    for job in jobs:
-        await trial.home.ask("revoke", name=job.leases[0], token=job.token, now=True)
-    for job in jobs:
-        await expect_failure(trial, trial.client, job)
+    job = await start_job(trial, trial.client, ttl_ms=9_000)
+    await trial.home.ask("revoke", name=job.leases[0], token=job.token, now=True)
+    await expect_failure(trial, trial.client, job)
 
 
 @row("close")
 async def close_releases_when_the_work_has_ended(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
-    jobs = await start_jobs(trial, client)
+    job = await start_job(trial, client)
     lead = client.ask("lead", linger_ms=LINGER_MS)
     token = await started(lead)
     await client.do("close")
     assert lead.events == term(token)
-    for job in jobs:
-        assert job.call.events == term(job.token)[1:], "the close did not wait for the job"
-    for job in jobs:
-        assert await expect_failure(trial, client, job) == "interrupted"
-    await expect_terminated_reports(trial)
+    assert job.call.events == term(job.token)[1:], "the close did not wait for the job"
+    assert await expect_failure(trial, client, job) == "interrupted"
+    await expect_terminated_report(trial)
     success(await lead.response)
     await expect_release(trial, trial.name)
 
@@ -106,35 +82,33 @@ async def close_releases_when_the_work_has_ended(trial: Trial) -> None:
 @row("close")
 async def close_does_not_free_the_leases_of_slow_work(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
-    jobs = await start_jobs(trial, client, linger_ms=LONG_TTL_MS)
+    job = await start_job(trial, client, linger_ms=LONG_TTL_MS)
     lead = client.ask("lead", linger_ms=LONG_TTL_MS)
     await started(lead)
     began = time.monotonic()
     # The close may report the leases that it leaves.
     await client.start("close").response
     assert time.monotonic() - began > 2.9, "the close did not wait for the work"
-    await expect_held(trial, jobs)
+    await expect_held(trial, job)
     assert await trial.home.held(trial.name)
-    for job in jobs:
-        assert job.call.events == [{"cancelled": job.token}]
+    assert job.call.events == [{"cancelled": job.token}]
 
 
 @row("close")
 async def work_that_outlasts_a_close_keeps_its_grants(trial: Trial) -> None:
     ttl_ms = 12_000
     client = await trial.new_client(trial.home.endpoint)
-    jobs = await start_jobs(trial, client, ttl_ms=ttl_ms, linger_ms=ttl_ms + 5_000)
+    job = await start_job(trial, client, ttl_ms=ttl_ms, linger_ms=ttl_ms + 5_000)
     await client.do("close")
-    for job in jobs:
-        await expect_failure(trial, client, job)
-        assert await trial.home.why_ended(job.leases[0], job.token) == "released"
+    await expect_failure(trial, client, job)
+    assert await trial.home.why_ended(job.leases[0], job.token) == "released"
 
 
 @row("close", except_for=["rust", "python", "python-sync", "go", "node"])
 async def closed_client_extends_its_leases_until_their_work_ends(trial: Trial) -> None:
     ttl_ms = 12_000
     client = await trial.new_client(trial.home.endpoint)
-    [job] = await start_jobs(trial, client, ttl_ms=ttl_ms, linger_ms=ttl_ms + 4_000)
+    job = await start_job(trial, client, ttl_ms=ttl_ms, linger_ms=ttl_ms + 4_000)
     guard = await client.take(ttl_ms=ttl_ms)
     await client.do("close")
     assert await expect_failure(trial, client, job) == "interrupted"
@@ -164,18 +138,18 @@ async def margin_cancels_the_work_while_its_leases_are_held(trial: Trial) -> Non
     await relay.route(trial.home.address)
     client = await trial.new_client(relay.address)
     options: Json = {"stop_margin_ms": LONG_TTL_MS // 3, "linger_ms": LONG_TTL_MS}
-    jobs = await start_jobs(trial, client, **options)
+    job = await start_job(trial, client, **options)
     lead = client.ask("lead", **options)
     token = await started(lead)
     await relay.route(None)
     began = time.monotonic()
     await client.suspend(LONG_TTL_MS * 2 // 3)
     await until(lambda: {"cancelled": token} in lead.events, lead)
-    await until(lambda: all(job.call.events for job in jobs))
+    await until(lambda: job.call.events)
     assert time.monotonic() - began < 90, "the work ran until the end of its belief"
     await relay.route(trial.home.address)
     await client.take("acquire", name=f"{trial.name}/reconnected")
-    await expect_held(trial, jobs)
+    await expect_held(trial, job)
     assert (await trial.home.held(trial.name))["token"] == token
 
 
@@ -186,32 +160,32 @@ async def cancellation_by_the_margin_is_final(trial: Trial) -> None:
     client = await trial.new_client(relay.address)
     # The cluster is back, and extends succeed again, before the work ends.
     options: Json = {"stop_margin_ms": LONG_TTL_MS // 3, "linger_ms": 4_000}
-    jobs = await start_jobs(trial, client, **options)
+    job = await start_job(trial, client, **options)
     lead = client.ask("lead", **options)
     first = await started(lead)
     await relay.route(None)
     await client.suspend(LONG_TTL_MS * 2 // 3)
-    await until(lambda: len(lead.events) > 1 and all(job.call.events for job in jobs), lead)
+    await until(lambda: len(lead.events) > 1 and job.call.events, lead)
     await relay.route(trial.home.address)
-    for job in jobs:
-        await expect_failure(trial, client, job)
+    await expect_failure(trial, client, job)
     assert int(await started(lead, 2)) > int(first)
 
 
 @row("stop margin")
 async def extends_postpone_the_margin(trial: Trial) -> None:
     options: Json = {"ttl_ms": 15_000, "stop_margin_ms": 3_000}
-    jobs = await start_jobs(trial, trial.client, **options)
+    job = await start_job(trial, trial.client, **options)
     lead = trial.client.ask("lead", **options)
     token = await started(lead)
     await trial.home.await_age(trial.name, 13_000)
     assert lead.events == [{"started": token}]
-    assert not any(job.call.events for job in jobs)
+    assert not job.call.events
 
 
 @row("stop margin")
 async def margin_is_at_most_half_of_the_ttl(trial: Trial) -> None:
-    for fields in (*kinds_of(trial).values(), {"op": "lead", "fail": True}):
+    calls: list[Json] = [{"op": "occurrence", "key": "k"}, {"op": "lead", "fail": True}]
+    for fields in calls:
         response = await trial.client.ask(**fields, stop_margin_ms=LONG_TTL_MS // 2 + 1).response
         assert response.get("error") == "usage", (fields, response)
-    await trial.client.take(**KINDS["key"], stop_margin_ms=LONG_TTL_MS // 2)
+    await trial.client.take("occurrence", key="k", stop_margin_ms=LONG_TTL_MS // 2)

@@ -62,13 +62,6 @@ async def several_leases_are_held_together(trial: Trial) -> None:
     assert [await trial.home.held(name) for name in names] == [{}, {}]
 
 
-@row("once a period")
-async def finished_job_does_not_run_again(trial: Trial) -> None:
-    job = await trial.client.take("once", period_ms=LONG_TTL_MS)
-    await trial.client.do("release", guard=job.id)
-    assert refusal(await trial.client.ask("once", period_ms=LONG_TTL_MS).response) == "cooldown"
-
-
 @row("is held")
 async def lease_is_held_beyond_its_first_ttl(trial: Trial) -> None:
     ttl_ms = 9_000

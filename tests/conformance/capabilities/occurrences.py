@@ -1,9 +1,7 @@
 """Jobs that run once for each named occurrence."""
 
 import time
-from datetime import UTC, datetime
 from typing import Any
-from zoneinfo import ZoneInfo
 
 from ..client import LONG_TTL_MS, Request, success
 from ..fake.table import Json
@@ -19,8 +17,7 @@ def marker(trial: Trial, key: str = "k") -> str:
 
 def start(trial: Trial, holder: str = "a", **fields: Any) -> Request:
     """Starts a call for an occurrence: by default, for the key `k`."""
-    key = {} if "each" in fields else {"key": "k"}
-    return trial.client.ask("occurrence", holder=holder, **key | fields)
+    return trial.client.ask("occurrence", holder=holder, **{"key": "k"} | fields)
 
 
 async def done_by(call: Request) -> str:
@@ -108,8 +105,6 @@ async def loss_of_the_marker_ends_the_job(trial: Trial) -> None:
 async def bad_arguments_are_usage_errors(trial: Trial) -> None:
     longest_key = "k" * (256 - len(marker(trial, "")))
     mistakes: list[Json] = [{"key": key} for key in ("", " \t", f"{longest_key[1:]}é")]
-    if trial.has("each"):
-        mistakes += [{"each": unit} for unit in ("year", 0, 7, 2 * 86_400)]
     mistakes += [{"remember_ms": ms} for ms in (999, 366 * DAY_MS + 1)]
     for fields in mistakes:
         assert (await start(trial, **fields).response).get("error") == "usage", fields
@@ -136,62 +131,13 @@ async def cluster_lists_each_run(trial: Trial) -> None:
     assert len(await attempts()) == 2
 
 
-@row("once each unit")
-async def day_is_that_of_the_local_zone(trial: Trial) -> None:
-    # For at least another hour, the date in this zone differs from that of UTC.
-    zone = "Etc/GMT+12" if datetime.now(UTC).hour < 11 else "Pacific/Kiritimati"
-    today = datetime.now(ZoneInfo(zone)).date().isoformat()
-    client = await trial.new_client(trial.home.endpoint, TZ=zone)
-    job = success(await client.ask("occurrence", holder="a", each="Day").response)
-    assert job["key"] == today
-    await client.do("release", guard=job["id"])
-    assert await done_by(start(trial, key=today)) == "a"
-
-
-@row("once each unit")
-async def key_is_that_of_the_calls_start_despite_an_outage(trial: Trial) -> None:
-    relay = trial.new_relay()
-    client = await trial.new_client(relay.address, DRIVER_OPEN="1")
-    began = time.time()
-    call = client.ask("occurrence", holder="a", each=1, timeout_ms=LONG_TTL_MS)
-    # The read fails after the request timeout of 5 s.
-    assert (await client.start("get").response).get("error") == "unavailable"
-    outage_ended = time.time()
-    await relay.route(trial.home.address)
-    named = datetime.fromisoformat(success(await call.response)["key"]).timestamp()
-    assert began - 1 <= named <= outage_ended - 3
-
-
-@row("once each unit")
-async def caller_waits_for_one_unit(trial: Trial) -> None:
-    await trial.occupy()
-    began = time.monotonic()
-    response = await start(trial, each=3).response
-    assert "error" in response and not response.get("done"), response
-    assert time.monotonic() - began > 2.5
-
-
-@row("key of an occurrence")
-async def key_allows_for_a_timer_that_fires_early(trial: Trial) -> None:
-    hour_ms = int(datetime(2026, 12, 26, 3, tzinfo=UTC).timestamp() * 1_000)
-    for early_ms, key in ((2_000, "2026-12-26T03:00Z"), (2_001, "2026-12-26T02:00Z")):
-        response = await trial.client.do("occurrence_key", each=3_600, unix_ms=hour_ms - early_ms)
-        assert response["key"] == key
-
-
 @row("remember")
 async def success_is_remembered_for_the_chosen_or_the_default_time(trial: Trial) -> None:
     cases: list[tuple[Json, int]] = [
         ({"key": "default"}, 30 * DAY_MS),
         ({"key": "chosen", "remember_ms": 5 * HOUR_MS}, 5 * HOUR_MS),
-        ({"each": 60}, HOUR_MS),
-        ({"each": 3_600}, 10 * HOUR_MS),
-        ({"each": "week"}, 70 * DAY_MS),
-        ({"each": "month"}, 310 * DAY_MS),
     ]
     for number, (fields, expected_ms) in enumerate(cases):
-        if not trial.has(*fields):
-            continue
         name = f"{trial.name}/job{number}"
         job = success(await start(trial, name=name, **fields).response)
         await trial.client.do("release", guard=job["id"])

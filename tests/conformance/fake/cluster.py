@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from .table import Json, Table, error
 
 POLL_SECONDS = 0.05
+CLUSTER_VERSION = 13
 
 
 class Disconnect(Exception):
@@ -55,9 +56,6 @@ class Cluster:
     def __init__(self, log: Callable[[str], None]) -> None:
         self.id = secrets.token_hex(16)
         self.predecessors: list[str] = []
-        self.version = 6
-        #: Whether new sessions are offered `patience_ms`.
-        self.offers_patience = True
         self.table = Table()
         #: Fields that replace those of every grant in a reply.
         self.grant_fields: Json = {}
@@ -106,14 +104,10 @@ class Cluster:
     def _welcome(self, call: Call) -> Json:
         if not call.is_http and not isinstance(call.body.get("agent"), str):
             return error("bad_request", field="agent", message="`hello` needs the field `agent`")
-        if int(call.body.get("needs", 1)) > self.version:
-            return error("version")
         ids = {"cluster": self.id, "member": str(call.member + 1)}
         history = {"predecessors": self.predecessors} if self.predecessors else {}
-        welcome = {"version": 1, "server": "tenure fake", **ids, **history}
-        if self.version >= 3:
-            welcome |= {"cluster_version": self.version, "cluster_version_max": self.version}
-        return {"welcome": welcome}
+        versions = {"cluster_version": CLUSTER_VERSION, "cluster_version_max": CLUSTER_VERSION}
+        return {"welcome": {"version": 1, "server": "tenure fake", **ids, **history, **versions}}
 
 
 async def stall(_: Call) -> Json:

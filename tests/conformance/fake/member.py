@@ -86,8 +86,7 @@ class Member:
     async def _session(self, request: web.Request) -> web.WebSocketResponse:
         cluster, socket = self.cluster, web.WebSocketResponse(compress=False)
         self._sessions.append(request)
-        if cluster.offers_patience:
-            socket.headers["Tenure-Patience"] = "1"
+        socket.headers["Tenure-Patience"] = "1"
         await socket.prepare(request)
         tasks: dict[int, asyncio.Task[None]] = {}
 

@@ -64,7 +64,7 @@ class Table:
                 return self._extend_or_release(verb, body)
             case "transfer":
                 return error("not_waiting")
-            case "report" | "report_attempt":
+            case "report_attempt":
                 return DONE
             case "get":
                 return self._get(body.get("namespace", "default"), composed(body["name"]))

@@ -5,25 +5,8 @@ from ..fake.cluster import Call, fail
 from ..fake.table import Json
 from .rig import Rig, rule, sleep_after
 
-DIRECT_VERSION = 11
-
-
-async def use_version(rig: Rig, version: int) -> None:
-    """Replaces the client, which may have its welcome already."""
-    rig.cluster.version = version
-    rig.client = await rig.new_client()
-
-
-@rule(7)
-async def direct_is_not_sent_to_an_older_cluster(rig: Rig) -> None:
-    await use_version(rig, DIRECT_VERSION - 1)
-    await rig.client.take("acquire", ttl_ms=DIRECT_TTL_MS)
-    await rig.client.ask("slot", slots=2, ttl_ms=DIRECT_TTL_MS)  # This one is optional.
-    assert not any("direct" in call.body for call in rig.cluster.calls("acquire"))
-
 
 async def expect_no_confirmation(rig: Rig, op: str, **fields: int) -> None:
-    await use_version(rig, DIRECT_VERSION)
     rig.cluster.grant_fields = {"extend_after_ms": 19_000}
     for value in ({}, {"value": "v"}):
         await rig.client.release(await rig.client.take(op, ttl_ms=DIRECT_TTL_MS, **fields, **value))
@@ -47,7 +30,6 @@ async def expect_confirmation_of_a_late_answer(rig: Rig, op: str, **fields: int)
         await sleep_after(call, 500)
         return {"granted": grant | {"hold_ms": 500, "extend_after_ms": 300}}
 
-    await use_version(rig, DIRECT_VERSION)
     rig.cluster.on("acquire", overdue)
     rig.cluster.on("extend", fail("no_leader"))
     response = rig.client.ask(op, ttl_ms=DIRECT_TTL_MS, **fields)
@@ -70,7 +52,6 @@ async def overdue_direct_slot_is_confirmed(rig: Rig) -> None:
 
 @rule(21, needs="direct-slot")
 async def late_acquire_of_a_slot_gets_a_new_seq(rig: Rig) -> None:
-    await use_version(rig, DIRECT_VERSION)
     rig.cluster.on("acquire", fail("late"), rig.cluster.answer)
     await rig.client.take("slot", slots=2, ttl_ms=DIRECT_TTL_MS)
     first, *_, last = rig.cluster.calls("acquire")

@@ -29,7 +29,6 @@ async def each_call_has_its_own_instance(rig: Rig) -> None:
         "acquire": {},
         "slot": {"slots": 1},
         "all": {"names": ["a", "b"]},
-        "once": {"period_ms": 60_000},
         "occurrence": {"key": "k"},
     }
     for op, fields in 2 * list(calls.items()):
@@ -118,7 +117,7 @@ async def calls_use_the_namespace_of_the_environment(rig: Rig) -> None:
     await client.take("acquire")
     for response in (
         await client.ask("slot", name="pool", slots=1),
-        await client.ask("once", name="nightly", period_ms=60_000),
+        await client.ask("occurrence", name="nightly", key="k"),
         await client.ask("all", names=["a", "b"]),
     ):
         assert response.get("error") in (None, "unsupported")

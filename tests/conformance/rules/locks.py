@@ -10,6 +10,10 @@ from .rig import Rig, rule, sleep_after
 
 @rule(21, needs="slot")
 async def each_caller_gets_its_own_slot(rig: Rig) -> None:
+    async def from_the_queue(call: Call) -> Json:
+        return rig.cluster.table.apply("acquire", call.body | {"direct": False})
+
+    rig.cluster.on("acquire", from_the_queue)
     responses = [success(await rig.client.ask("slot", slots=3)) for _ in range(2)]
     assert [response["slot"] for response in responses] == [0, 1]
     confirmed = {call.body["name"] for call in rig.cluster.calls("extend")}

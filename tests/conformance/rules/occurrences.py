@@ -1,55 +1,40 @@
-"""Rules 24 and 25: the key of an occurrence, and the two leases under which its job runs."""
+"""Rule 25: the two leases under which the job of an occurrence runs."""
 # promise:one-run
 
 import asyncio
-import json
-from pathlib import Path
+import itertools
 
 from rig import eventually
 
 from ..client import success
-from ..fake.cluster import Call, disconnect
+from ..fake.cluster import Call, disconnect, fail
 from ..fake.table import Json
-from .direct import use_version
-from .jobs import (
-    MARKER,
-    RECORDS_VERSION,
-    SHORT_BELIEF,
-    answer_after_a_loss,
-    by_name,
-    expect_release_after_an_outage,
-    job_is_done,
-    on_reports,
-)
+from .jobs import MARKER, SHORT_BELIEF, answer_after_a_loss, by_name, job_is_done
 from .lapse import HOLD_MS
-from .rig import Rig, rule
-
-VECTORS = json.loads((Path(__file__).parents[1] / "occurrences.json").read_text())
-
-
-@rule(24, needs="each")
-async def keys_match_the_vectors(rig: Rig) -> None:
-    for zone in sorted({vector["tz"] for vector in VECTORS}):
-        client = await rig.new_client(TZ=zone)
-        for vector in (vector for vector in VECTORS if vector["tz"] == zone):
-            response = client.send("occurrence_key", each=vector["unit"], unix_ms=vector["unix_ms"])
-            assert success(await response)["key"] == vector["key"], vector
+from .rig import Rig, rule, sleep_after
 
 
 @rule(25, needs="occurrence")
-async def unfit_cluster_starts_no_occurrence(rig: Rig) -> None:
+async def remember_above_the_limit_starts_no_job(rig: Rig) -> None:
     table = rig.cluster.table
-    await use_version(rig, 2)
-    assert "error" in await rig.client.ask("occurrence", key="k"), "the job started"
-    rig.cluster.version = 3
-    table.cooldown_ms_max = 60_000
-    remembers: list[Json] = [{}, {"remember_ms": 60_001}]
-    for remember in remembers:
+    cases: list[tuple[int, Json]] = [(0, {}), (60_000, {}), (60_000, {"remember_ms": 60_001})]
+    for limit_ms, remember in cases:
+        table.cooldown_ms_max = limit_ms
         response = await rig.client.ask("occurrence", key="k", **remember)
         assert (response.get("error"), response.get("code")) == ("refused", "bad_ttl"), response
         await eventually(lambda: not table.grants)
     assert not table.cooldowns
     await rig.client.release(await rig.client.take("occurrence", key="k", remember_ms=60_000))
+
+
+@rule(25, needs="occurrence")
+async def job_starts_although_reads_are_rejected_for_a_while(rig: Rig) -> None:
+    rig.cluster.on("get", fail("overloaded", retry_after_ms=500))
+    response = rig.client.ask("occurrence", key="k")
+    # The overload outlasts the usual deadline of a call.
+    await sleep_after(await rig.call("get"), 5_500)
+    rig.cluster.on("get", rig.cluster.answer)
+    success(await response)
 
 
 @rule(25, needs="occurrence")
@@ -86,16 +71,10 @@ async def job_does_not_start_under_a_lost_marker(rig: Rig) -> None:
         return await lose_marker(call)
 
     # The report is the last step before the job.
-    on_reports(rig, done_by_another_holder)
+    rig.cluster.on("report_attempt", done_by_another_holder)
     response = await rig.client.ask("occurrence", key="k")
     assert response.get("done") is True, response
     await eventually(lambda: not rig.cluster.table.grants)
-
-
-@rule(25, needs="reasons")
-async def marker_is_checked_after_report_attempt(rig: Rig) -> None:
-    await use_version(rig, RECORDS_VERSION)
-    await job_does_not_start_under_a_lost_marker(rig)
 
 
 async def steps_of_the_end(rig: Rig, op: str) -> list[str]:
@@ -110,7 +89,7 @@ async def steps_of_the_end(rig: Rig, op: str) -> list[str]:
 
     guard = await rig.client.take("occurrence", key="k")
     rig.cluster.on("release", slowly)
-    on_reports(rig, slowly)
+    rig.cluster.on("report_attempt", slowly)
     success(await rig.client.send(op, guard=guard.id))
     await eventually(lambda: not rig.cluster.table.grants)
     # A slow attempt may be repeated.
@@ -124,21 +103,55 @@ def in_turn(*calls: str) -> list[str]:
 @rule(25, needs="occurrence")
 async def marker_is_released_before_the_report_and_the_name(rig: Rig) -> None:
     steps = await steps_of_the_end(rig, "release")
-    assert steps == in_turn(f"release {MARKER}", "report job", "release job"), steps
-
-
-@rule(25, needs="reasons")
-async def only_a_failure_is_reported_before_the_releases(rig: Rig) -> None:
-    await use_version(rig, RECORDS_VERSION)
-    steps = await steps_of_the_end(rig, "fail")
-    assert steps[:2] == in_turn("report_attempt job"), steps
-    steps = await steps_of_the_end(rig, "release")
     assert steps == in_turn(f"release {MARKER}", "report_attempt job", "release job"), steps
 
 
 @rule(25, needs="occurrence")
+async def failure_is_reported_before_the_releases(rig: Rig) -> None:
+    steps = await steps_of_the_end(rig, "fail")
+    assert steps[:2] == in_turn("report_attempt job"), steps
+
+
+@rule(25, needs="occurrence")
+async def repeated_release_keeps_the_cooldown(rig: Rig) -> None:
+    guard = await rig.client.take("occurrence", key="k")
+    rig.cluster.on("release", disconnect)
+    rig.client.send("release", guard=guard.id)
+    # The outage outlasts the usual deadline of a call.
+    await sleep_after(await rig.call("release"), 5_500)
+    rig.cluster.on("release", rig.cluster.answer)
+    await eventually(lambda: not rig.cluster.table.grants)
+    assert MARKER in rig.cluster.table.cooldowns, "the job will run again"
+
+
+@rule(25, needs="occurrence")
 async def release_of_a_marker_outlasts_the_belief(rig: Rig) -> None:
-    await expect_release_after_an_outage(rig, MARKER, "occurrence", key="k")
+    """The cluster is down from the job's end until long after `safe_until`, and keeps the grant."""
+    cluster = rig.cluster
+    cluster.grant_fields = SHORT_BELIEF
+    guard = await rig.client.take("occurrence", key="k")
+    verbs = ("hello", "extend", "release", "get")
+    for verb in verbs:
+        cluster.on(verb, disconnect)
+    response = rig.client.send("release", guard=guard.id)
+    # The outage also outlasts the usual deadline of a call, and lets a back-off grow.
+    await asyncio.sleep(7)
+    skipped = {verb: len(cluster.calls(verb)) for verb in ("hello", "release")}
+
+    def pauses() -> list[float]:
+        calls = (call for verb, count in skipped.items() for call in cluster.calls(verb)[count:])
+        times = sorted(call.arrived_at for call in calls)
+        # Calls that arrive together belong to one round of attempts.
+        return [b - a for a, b in itertools.pairwise(times) if b - a > 0.05]
+
+    await eventually(lambda: len(pauses()) >= 3 or response.done())
+    assert not response.done(), f"the client gave up: {response.result()}"
+    assert min(pauses()) < 1.5, f"the grant could expire between two attempts: {pauses()}"
+    for verb in verbs:
+        cluster.on(verb, cluster.answer)
+    success(await response)
+    assert MARKER in cluster.table.cooldowns, "the job will run again"
+    await eventually(lambda: not cluster.table.grants)
 
 
 @rule(25, needs="occurrence")

@@ -37,15 +37,6 @@ async def keep_alive_near_its_deadline_is_not_patient(rig: Rig) -> None:
 
 
 @rule(8, needs="patience")
-async def older_member_gets_no_patience_field(rig: Rig) -> None:
-    rig.cluster.grant_fields = {"extend_after_ms": 200}
-    rig.cluster.offers_patience = False
-    client = await rig.new_client()  # The first client may have connected already.
-    await client.take()
-    assert "patience_ms" not in (await rig.call("extend")).body
-
-
-@rule(8, needs="patience")
 async def release_does_not_wait_for_a_keep_alive(rig: Rig) -> None:
     rig.cluster.grant_fields = {"extend_after_ms": 200}
     rig.cluster.on("extend", stall)

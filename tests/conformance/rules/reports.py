@@ -6,8 +6,7 @@ from rig import eventually
 
 from ..client import success
 from ..fake.cluster import Handler, fail, stall
-from .direct import use_version
-from .jobs import RECORDS_VERSION, by_name, on_reports
+from .jobs import by_name
 from .rig import Rig, rule
 
 
@@ -17,7 +16,7 @@ async def run_jobs(rig: Rig, reports: dict[str, Handler]) -> None:
     async def run(name: str) -> None:
         await rig.client.release(await rig.client.take("occurrence", name=name, key="k"))
 
-    on_reports(rig, by_name(rig, reports))
+    rig.cluster.on("report_attempt", by_name(rig, reports))
     await asyncio.gather(*map(run, reports))
     await eventually(lambda: not rig.cluster.table.grants)
     assert rig.cluster.table.cooldowns.keys() == {f"{name}/for/k" for name in reports}
@@ -39,25 +38,16 @@ async def unanswered_report_is_given_up(rig: Rig) -> None:
     await run_jobs(rig, {"job": stall})
 
 
-@rule(27, needs="reasons")
-async def failed_report_attempt_changes_nothing(rig: Rig) -> None:
-    await use_version(rig, RECORDS_VERSION)
-    await failed_report_changes_nothing(rig)
-    assert not rig.cluster.calls("report")
-
-
-@rule(27, needs="reasons")
+@rule(27, needs="occurrence")
 async def unanswered_report_of_a_failure_keeps_no_lease(rig: Rig) -> None:
-    await use_version(rig, RECORDS_VERSION)
     guard = await rig.client.take("occurrence", key="k")
-    on_reports(rig, stall)
+    rig.cluster.on("report_attempt", stall)
     success(await rig.client.send("fail", guard=guard.id))
     await eventually(lambda: not rig.cluster.table.grants)
     assert not rig.cluster.table.cooldowns
 
 
 @rule(27, needs="occurrence")
-async def accepted_or_unsupported_report_causes_no_warning(rig: Rig) -> None:
-    unsupported = {code: fail(code) for code in ("version", "bad_request", "not_found")}
-    await run_jobs(rig, {"accepted": rig.cluster.answer, **unsupported})
+async def accepted_report_causes_no_warning(rig: Rig) -> None:
+    await run_jobs(rig, {"accepted": rig.cluster.answer})
     assert not rig.client.logged

@@ -22,8 +22,6 @@ from ..fake.member import Member
 TIME_LIMIT_SECONDS = 45
 #: Tests mostly wait, so many can run at once. Only the start of a driver needs much CPU time.
 RUNNING_MAX = 32
-#: Earlier drivers do not know these features, so `--driver` tests them only on request.
-OPT_IN = {"close", "direct", "direct-slot", "race", "reasons", "schedule"}
 
 
 class Rig:

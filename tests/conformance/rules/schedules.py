@@ -8,8 +8,7 @@ from ..capabilities.trial import until
 from ..client import LONG_TTL_MS, Request
 from ..fake.cluster import Call, Handler, disconnect, fail
 from ..fake.table import Json
-from .direct import use_version
-from .jobs import MARKER, RECORDS_VERSION
+from .jobs import MARKER
 from .rig import Rig, rule
 
 IDLE_PLAN = {
@@ -40,7 +39,6 @@ async def offer(rig: Rig, plan_fields: Json, **options: Any) -> Request:
         return {"plan": IDLE_PLAN | plan_fields | due}
 
     rig.cluster.on("plan", plan)
-    await use_version(rig, RECORDS_VERSION)
     return rig.client.request("schedule", name="job", cron="@daily", ttl_ms=LONG_TTL_MS, **options)
 
 

@@ -1,5 +1,5 @@
 """The tests of schedules, with real servers. Importing this package registers them."""
 
-from . import attempts, interruptions, operators, records, shutdowns, versions
+from . import attempts, interruptions, operators, records, shutdowns
 
-__all__ = ["attempts", "interruptions", "operators", "records", "shutdowns", "versions"]
+__all__ = ["attempts", "interruptions", "operators", "records", "shutdowns"]

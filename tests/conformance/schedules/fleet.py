@@ -56,8 +56,7 @@ class Daily:
 
 
 class Fleet:
-    def __init__(self, member: Member, replicas: list[Replica], driver: Driver) -> None:
-        self.driver = driver
+    def __init__(self, member: Member, replicas: list[Replica]) -> None:
         self.member = member
         self.api = Api(member.url)
         self.replicas = replicas
@@ -138,8 +137,6 @@ class Test:
     body: Body
     replicas: int = 1
     is_slow: bool = False
-    #: The cluster version at the start, unless it is the newest.
-    version: int | None = None
     #: The clients to which the test does not apply.
     except_for: Sequence[str] = ()
 
@@ -150,13 +147,10 @@ class Test:
     @contextlib.asynccontextmanager
     async def fleet(self, driver: Driver) -> AsyncIterator[Fleet]:
         async with start_case(driver, START_SECONDS + TIME_LIMIT_SECONDS) as case:
-            if self.version:
-                member = await case.new_member_at(self.version)
-            else:
-                [member] = (await case.new_cluster()).members
+            [member] = (await case.new_cluster()).members
             replicas = [await start_replica(case, member, n) for n in range(self.replicas)]
             with reporting(lambda: [line for one in replicas for line in one.last_responses()]):
-                yield Fleet(member, replicas, driver)
+                yield Fleet(member, replicas)
 
 
 async def start_replica(case: Case, member: Member, number: int) -> Replica:

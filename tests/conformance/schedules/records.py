@@ -25,11 +25,10 @@ async def scheduler_registers_a_job_that_has_never_run(fleet: Fleet) -> None:
 
 
 @scenario()
-async def dead_job_stays_overdue_until_once_each_replaces_it(fleet: Fleet) -> None:
+async def dead_job_stays_overdue_despite_backfills(fleet: Fleet) -> None:
     client = fleet.replicas[0].client
     daily = await fleet.register(minutes_ago=120)
     for number in range(BACKFILLS):
-        # Such a key looks like one of `once_each`.
         key = str(date(2020, 12, 25) + timedelta(days=number))
         await client.release(await client.take("occurrence", name=JOB, key=key))
         if number in (0, BACKFILLS - 1):
@@ -37,9 +36,6 @@ async def dead_job_stays_overdue_until_once_each_replaces_it(fleet: Fleet) -> No
             assert record["attempts"][0]["occurrence"] == key
             assert "schedule" in record
             assert (record["schedule"]["overdue"], record["schedule"]["missed"]) == (1, [daily.key])
-    if "each" not in fleet.driver.lacks:
-        await client.release(await client.take("occurrence", name=JOB, each="day"))
-        assert "schedule" not in await fleet.record()
 
 
 @scenario()
