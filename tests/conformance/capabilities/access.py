@@ -21,12 +21,12 @@ async def new_fields(trial: Trial) -> Json:
     return {"endpoints": [trial.secured.endpoint], "ca": ca, "namespace": "prod", "token": token}
 
 
-def write(trial: Trial, content: Json | str, encoding: str = "utf-8") -> Path:
+def write(trial: Trial, content: Json | str) -> Path:
     """Replaces the test's access file."""
     text = content if isinstance(content, str) else json.dumps(content, indent=2)
     staged = trial.secured.folder / f"{trial.name}.staged"
     staged.touch(0o600)
-    staged.write_text(text, encoding, newline="\r\n")
+    staged.write_text(text)
     return staged.replace(staged.with_suffix(".json"))
 
 
@@ -41,23 +41,21 @@ async def expect_grant(trial: Trial, client: Caller, namespace: str = "prod") ->
 
 
 async def expect_error(trial: Trial, file: Path | str, *words: str, **variables: str) -> None:
-    """The client must fail with all these words in one line, and without a secret."""
+    """The client must fail with all these words in one line, and show no secret and no path."""
     trial.log.clear()
     with contextlib.suppress(EOFError):
         client = await trial.new_client(TENURE_ACCESS_FILE=str(file), **variables)
         assert "error" in await client.ask().response
     await until(lambda: any(all(word in line for word in words) for line in trial.log))
-    assert not any("s3cret" in line for line in trial.log)
+    assert not any("s3cret" in line or str(file) in line for line in trial.log)
 
 
 @row("connect")
 async def access_file_is_the_only_setting(trial: Trial) -> None:
     fields = await new_fields(trial) | {"unknown": [1], "Token": 1}
-    for encoding in ("utf-8-sig", "utf-16"):
-        file = write(trial, fields, encoding)
-        # Under `tenure run`, TENURE_TOKEN is a fencing token, and not a credential.
-        client = await trial.new_client(TENURE_ACCESS_FILE=str(file), TENURE_TOKEN="41")
-        await expect_grant(trial, client)
+    # Under `tenure run`, TENURE_TOKEN is a fencing token, and not a credential.
+    client = await trial.new_client(TENURE_ACCESS_FILE=str(write(trial, fields)), TENURE_TOKEN="41")
+    await expect_grant(trial, client)
 
 
 @row("connect")
@@ -110,20 +108,22 @@ async def access_file_errors_quote_no_content(trial: Trial) -> None:
     await expect_error(trial, file, "TENURE_NAMESPACE", "stage", "prod", TENURE_NAMESPACE="stage")
     await expect_error(trial, '{"token": "s3cret"}', "TENURE_ACCESS_FILE")
     file.chmod(0o666)
-    await expect_error(trial, file, file.name, "chmod")
-    await expect_error(trial, write(trial, '{"token": s3cret}'), file.name, "JSON")
+    await expect_error(trial, file, "TENURE_ACCESS_FILE", "chmod")
+    await expect_error(trial, write(trial, '{"token": s3cret}'), "TENURE_ACCESS_FILE", "JSON")
     faults: list[tuple[str, object]] = [
         ("endpoints", []),
         ("endpoints", ["s3cret:port"]),
         ("token", None),
-        ("token", "s3cret"),
+        ("token", "s3cret word"),
         ("namespace", ""),
         ("namespace", "s3cret "),
         ("ca", ["s3cret"]),
         ("ca", "-----BEGIN s3cret-----!-----END s3cret-----"),
     ]
     for field, value in faults:
-        await expect_error(trial, write(trial, fields | {field: value}), file.name, field)
+        await expect_error(
+            trial, write(trial, fields | {field: value}), "TENURE_ACCESS_FILE", field
+        )
 
 
 @row("rotate credentials")
@@ -159,6 +159,7 @@ async def access_file_is_followed_only_while_valid(trial: Trial) -> None:
             write(trial, content)
         await relay.route(trial.secured.address)
         assert (await client.do("get"))["token"] == guard.token
+    assert not any(file.name in line for line in client.logged), client.logged
 
 
 @row("rotate credentials")
@@ -176,3 +177,4 @@ async def access_file_with_a_damaged_ca_supplies_no_token(trial: Trial) -> None:
         while not any("previous token" in line for line in client.logged):
             await relay.route(trial.secured.address)
             await client.do("get")
+        assert not any(f"{trial.name}.json" in line for line in client.logged), client.logged

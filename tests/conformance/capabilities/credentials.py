@@ -105,6 +105,7 @@ async def last_good_token_outlasts_a_broken_file(trial: Trial) -> None:
             file.write_text(content)
         await relay.route(trial.secured.address)
         assert (await client.do("get"))["token"] == guard.token
+    assert not any(file.name in line for line in client.logged), client.logged
 
 
 def issue_certificate(trial: Trial, file: Path, seconds: int = CERTIFICATE_SECONDS) -> datetime:
