@@ -28,7 +28,7 @@ check_work_tree() {
 # Prints the files of a group. A file outside all groups is an input of every part.
 files_of() { # group
   case $1 in
-    rust) git ls-files api cli client clients/rust crates ;;
+    rust) git ls-files cli clients/rust crates ;;
     deploy) git ls-files deploy ;;
     # A page counts as read if the code of a test, or Rust's documentation, has its name.
     pages)

@@ -14,7 +14,7 @@ fn status_has_one_line_for_a_member() {
     let cells = columns(&text);
     assert_eq!(cells[..5], ["1", "-", env!("CARGO_PKG_VERSION"), "leader", "0"]);
     assert!(cells.len() == 10 && cells[5].ends_with("iB") && cells[8] == "-", "{text}");
-    let status: api::ClusterStatus = serde_json::from_str(&node.done(&["status", "--json"])).unwrap();
+    let status: api::wire::ClusterStatus = serde_json::from_str(&node.done(&["status", "--json"])).unwrap();
     assert_eq!((status.held, status.leader, status.store.as_str()), (1, Some(1), "raft"));
     node.fails(&["status", "--interval", "1s"], 2);
 }

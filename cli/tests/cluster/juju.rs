@@ -145,7 +145,7 @@ async fn tenure_client_competes_with_juju_agents() {
     let acquire = Acquire { namespace: namespace.clone(), ttl: TTL, ..Acquire::new("mysql", "mysql/0") };
     let refused = session.claim(claim()).await;
     assert!(
-        matches!(&refused, Err(Error::Refused(problem)) if problem.code == api::Code::Held),
+        matches!(&refused, Err(Error::Refused(problem)) if problem.code == api::wire::Code::Held),
         "{refused:?}"
     );
     let hold = session.hold(acquire);

@@ -174,7 +174,7 @@ async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
 }
 
 fn has_reason(cluster: &Cluster, code: &str) -> bool {
-    let status: api::ClusterStatus =
+    let status: api::wire::ClusterStatus =
         serde_json::from_str(&run(cluster, &["status", "--json"], &[]).1).unwrap();
     status.reasons.iter().any(|reason| reason.code == code)
 }

@@ -104,7 +104,7 @@ fn resolve(modules: &Modules, from: &[String], path: &[String]) -> Vec<Segments>
 }
 
 /// Every path of two or more segments in `code`. `a::{b, c}` gives `a::b` and `a::c`.
-pub(crate) fn paths(code: &str) -> Vec<Segments> {
+fn paths(code: &str) -> Vec<Segments> {
     let mut found = Vec::new();
     let mut prefixes = vec![String::new()];
     let is_separator = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';

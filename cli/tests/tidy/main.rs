@@ -19,7 +19,6 @@ const CRATES: &[(&str, &[&str])] = &[
     ("crates/input", &["crates/lease"]),
     ("crates/clock", &[]),
     ("clients/rust", &["crates/api", "crates/clock", "crates/input"]),
-    ("client", &["clients/rust"]),
     ("crates/juju", &["crates/api", "crates/input", "crates/lease", "crates/replica"]),
     ("crates/etcd", &["crates/lease", "crates/replica"]),
     ("crates/schedule", &["crates/api", "crates/lease"]),
@@ -198,36 +197,6 @@ fn no_stubs_or_ignored_tests() {
             }
         }
     }
-}
-
-/// The root of `api` has the messages of version 0.1.0, and `client` has that version's signatures.
-#[test]
-fn own_code_uses_no_compatibility_types() {
-    let not_messages = ["YamlText", "JujuNamespace"];
-    let is_old_message = |path: &[String]| {
-        let is_type = path[1].starts_with(char::is_uppercase) && path[1].contains(char::is_lowercase);
-        path[0] == "api" && is_type && !not_messages.contains(&path[1].as_str())
-    };
-    for (folder, _) in CRATES.iter().filter(|(folder, _)| *folder != "client") {
-        for file in product_files(&root().join(folder).join("src")) {
-            let old = cycles::paths(&code(&file)).into_iter().find(|path| is_old_message(path));
-            assert_eq!(old, None, "{}: import it from api::wire", relative(&file));
-            if !relative(&file).contains("compat") {
-                let old = cycles::paths(&code(&file)).into_iter().find(|path| is_old_envelope(path));
-                assert_eq!(old, None, "{}: import it from api::calls or lease::batches", relative(&file));
-            }
-        }
-    }
-}
-
-fn is_old_envelope(path: &[String]) -> bool {
-    matches!(
-        path.iter().map(String::as_str).collect::<Vec<_>>()[..],
-        ["api", "wire", "Call" | "Reply" | "ClientFrame" | "ServerFrame", ..]
-            | ["lease", "Batch" | "Request" | "Command", ..]
-            | ["api", "rules", "Batch" | "Request" | "Command", ..]
-            | ["api", "binary", ..]
-    )
 }
 
 /// Cargo does not look for test files in these crates, so a file without a `mod` would never run.

@@ -139,7 +139,7 @@ pub enum Unavailable {
 }
 
 /// Ends the cause of an [`EndpointError`] whose member will probably serve in a moment, as after it has
-/// fetched a JWT's key. That struct is released, and cannot get another field.
+/// fetched a JWT's key.
 pub(crate) const NOT_READY: &str = " (not ready yet)";
 
 /// One endpoint that could not be reached.
@@ -151,24 +151,12 @@ pub struct EndpointError {
     pub cause: String,
 }
 
-/// Selects the behaviour of this crate, or the one that the package `client` promises.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ApiVersion {
-    /// HTTP 401 at every endpoint is a refusal with the code `unauthenticated`. It also ends
-    /// waiting calls, and so does another cluster at every endpoint.
-    Current,
-    /// HTTP 401 is an ordinary failure to connect, and a download sends its token even without TLS.
-    FirstRelease,
-}
-
-impl ApiVersion {
-    /// The error after all `tries` have failed. `rejected` names the endpoints that sent HTTP 401.
-    pub(crate) fn connect_error(self, tries: Vec<EndpointError>, rejected: &[String]) -> Error {
-        let all_rejected = !tries.is_empty() && tries.iter().all(|it| rejected.contains(&it.endpoint));
-        match self {
-            ApiVersion::Current if all_rejected => Error::Refused(authentication_failed(&tries)),
-            _ => Error::Unavailable(Unavailable::Unreachable(tries)),
-        }
+/// The error after all `tries` have failed. `rejected` names the endpoints that sent HTTP 401.
+pub(crate) fn connect_error(tries: Vec<EndpointError>, rejected: &[String]) -> Error {
+    if !tries.is_empty() && tries.iter().all(|it| rejected.contains(&it.endpoint)) {
+        Error::Refused(authentication_failed(&tries))
+    } else {
+        Error::Unavailable(Unavailable::Unreachable(tries))
     }
 }
 

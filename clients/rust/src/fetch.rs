@@ -16,7 +16,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 use crate::dial::dial;
-use crate::error::{ApiVersion, EndpointError, Error, Unavailable};
+use crate::error::{EndpointError, Error, Unavailable, connect_error};
 use crate::resolver::Resolver;
 use crate::tls::{self, Tls};
 use crate::token::require_private;
@@ -59,7 +59,7 @@ pub async fn fetch(
     path: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
-    download(endpoints, (tls, token), path, None, timeout, ApiVersion::Current).await
+    download(endpoints, (tls, token), path, None, timeout).await
 }
 
 /// Like [`fetch`], for a POST request that is safe to repeat. Only for the `tenure` command.
@@ -71,16 +71,15 @@ pub async fn post(
     json: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
-    download(endpoints, credentials, path, Some(json), timeout, ApiVersion::Current).await
+    download(endpoints, credentials, path, Some(json), timeout).await
 }
 
-pub(crate) async fn download(
+async fn download(
     endpoints: &[Endpoint],
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     json: Option<&str>,
     timeout: Duration,
-    api_version: ApiVersion,
 ) -> Result<Download, Error> {
     isolation::check(endpoints)?;
     let until = Instant::now() + timeout;
@@ -97,10 +96,7 @@ pub(crate) async fn download(
                 requests.push(async move {
                     let (within, mut rejected) =
                         (until.saturating_duration_since(Instant::now()), Vec::new());
-                    (
-                        ask(endpoint, (tls, token), path, json, within, api_version, &mut rejected).await,
-                        rejected,
-                    )
+                    (ask(endpoint, (tls, token), path, json, within, &mut rejected).await, rejected)
                 });
             }
             let Ok(finished) = tokio::time::timeout(hedge_after, requests.next()).await else { continue };
@@ -116,7 +112,7 @@ pub(crate) async fn download(
         if until.saturating_duration_since(Instant::now()) <= PAUSE {
             return Err(match answered {
                 Some(problem) => Error::Unavailable(Unavailable::Answered(problem)),
-                None => api_version.connect_error(tries, &rejected),
+                None => connect_error(tries, &rejected),
             });
         }
         tokio::time::sleep(PAUSE).await;
@@ -143,7 +139,6 @@ async fn ask(
     path: &str,
     json: Option<&str>,
     within: Duration,
-    api_version: ApiVersion,
     rejected: &mut Vec<String>,
 ) -> Result<Download, Error> {
     let unreachable = |cause: String| {
@@ -154,7 +149,7 @@ async fn ask(
     };
     // Without TLS, only a response shows that an address is not silent.
     let request = move |tcp: TcpStream| async move {
-        if token.is_some() && matches!(api_version, ApiVersion::Current) {
+        if token.is_some() {
             require_private(endpoint.is_tls(), tcp.peer_addr().ok())?;
         }
         let stream = tls::secure(tcp, endpoint, tls).await?;

@@ -75,7 +75,7 @@
 //! | [`Job`] | a job that runs once for a key, such as a version; see [`Session::once_for`] |
 //! | [`Watcher`] | a stream of changes |
 //! | [`Error`] | a call was refused, the cluster was unavailable, or the outcome is unknown |
-//! | [`api::wire`] | all messages of the protocol |
+//! | [`api::calls`], [`api::wire`] | all messages of the protocol |
 //!
 //! # Guarantees
 //!
@@ -109,8 +109,6 @@ mod belief;
 mod call;
 mod clock;
 mod closing;
-#[doc(hidden)]
-pub mod compat;
 mod dial;
 mod election;
 mod endpoint;

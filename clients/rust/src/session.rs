@@ -14,7 +14,6 @@ use tokio::sync::{Semaphore, oneshot};
 
 use crate::clock::millis;
 use crate::closing::Closing;
-use crate::error::ApiVersion;
 use crate::machine::OpId;
 use crate::machine::steps::{Request, Response};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants};
@@ -114,14 +113,6 @@ impl Session {
     /// # Errors
     /// See [`Session::open`].
     pub fn open_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
-        Session::start(options, binding, ApiVersion::Current)
-    }
-
-    pub(crate) fn start(
-        options: Options,
-        binding: ClusterBinding,
-        api_version: ApiVersion,
-    ) -> Result<Session, Error> {
         let clock: Arc<dyn Clock> = match options.clock.clone() {
             Some(clock) => clock,
             None => Arc::new(HolderClock::start().map_err(|error| no_clock(&error))?),
@@ -136,7 +127,7 @@ impl Session {
         let instance = public_instance::draw();
         let deadline = options.deadline;
         let implicit_endpoints = isolation::implicit(&options.endpoints).cloned().collect();
-        tokio::spawn(Task::new(options, binding, api_version, instance, clock.clone(), mailbox.clone()));
+        tokio::spawn(Task::new(options, binding, instance, clock.clone(), mailbox.clone()));
         Ok(Session::new(mailbox, clock, instance, deadline, implicit_endpoints))
     }
 

@@ -21,7 +21,7 @@ use self::endpoint_watch::EndpointWatch;
 use self::shutdown::Shutdown;
 use self::token_watch::TokenWatch;
 use crate::alarm::Alarm;
-use crate::error::ApiVersion;
+use crate::error::connect_error;
 use crate::feed::Feed;
 use crate::machine::steps::{Effect, Input, Request, Response};
 use crate::machine::{Config, End, LinkId, Machine, OpId, takes_lease};
@@ -51,7 +51,6 @@ pub(crate) struct Task {
     connect_timeout: Duration,
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
-    api_version: ApiVersion,
     /// The endpoints at which the latest connection failed with HTTP 401.
     rejected: Vec<String>,
     /// Empty while the session is connected.
@@ -79,7 +78,6 @@ impl Task {
     pub(crate) fn new(
         options: Options,
         binding: ClusterBinding,
-        api_version: ApiVersion,
         instance: u64,
         clock: Arc<dyn Clock>,
         mailbox: Arc<Mailbox>,
@@ -110,7 +108,6 @@ impl Task {
             connect_timeout: options.connect_timeout,
             on_link: options.on_link,
             on_foreign: binding.on_foreign,
-            api_version,
             rejected: Vec::new(),
             rejections: Rejections::default(),
             transports: Vec::with_capacity(1),
@@ -218,15 +215,17 @@ impl Task {
         match (cause, self.rejection()) {
             (Unavailable::Closed, _) => Error::Unavailable(Unavailable::Closed),
             (_, Some(problem)) => Error::Refused(problem),
-            (Unavailable::Unreachable(tries), None) => self.api_version.connect_error(tries, &self.rejected),
+            (Unavailable::Unreachable(tries), None) => connect_error(tries, &self.rejected),
             (cause, None) => Error::Unavailable(cause),
         }
     }
 
     /// The error of calls, if every endpoint rejects the session.
     fn rejection(&self) -> Option<wire::Problem> {
-        let is_enabled = self.api_version == ApiVersion::Current && self.machine.link().is_none();
-        is_enabled.then(|| self.rejections.problem(&self.endpoints, self.machine.cluster()))?
+        self.machine
+            .link()
+            .is_none()
+            .then(|| self.rejections.problem(&self.endpoints, self.machine.cluster()))?
     }
 
     /// `None` stands for the close of the session.

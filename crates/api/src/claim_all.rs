@@ -5,8 +5,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::call::Claim;
 use crate::debug::debug_without_instance;
+use crate::problem::Problem;
 use crate::reply::Grant;
-use crate::{Problem, decimal, namespace_default};
+use crate::{decimal, namespace_default};
 
 /// Claim several leases in one step: all are granted, or none.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{End, decimal};
+use crate::decimal;
+use crate::reply::End;
 
 /// The events that the server pushes for a watch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::call::{Claim, Extend, Release};
-use crate::{Events, Problem};
+use crate::event::Events;
+use crate::problem::Problem;
 
 /// One step of a bulk call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! The messages between Tenure's clients and servers: calls, replies, pushes and errors.
 //!
 //! HTTP and the session WebSocket use the same messages. Over HTTP, a call is a request to a path
-//! under `/v1`, with a struct such as [`Claim`] as its body or query. The response is a struct such
-//! as [`Grant`], or `{"error": Problem}` with the status of its [`Code`]. On a session
-//! (`/v1/session`), each text frame is one JSON object:
+//! under `/v1`, with a struct such as [`wire::Claim`] as its body or query. The response is a struct
+//! such as [`wire::Grant`], or `{"error": Problem}` with the status of its [`wire::Code`]. On a
+//! session (`/v1/session`), each text frame is one JSON object:
 //!
 //! ```text
 //! to the server    {"id":7,"call":{"claim":{"name":"db/primary","holder":"h1","ttl_ms":15000}}}
@@ -19,8 +19,7 @@
 //! * An unknown field in a request is rejected by name, so that a misspelt option is noticed.
 //! * Replies arrive in any order. The `id` matches a reply to its call.
 //!
-//! [`calls`] has the current calls and replies, and [`wire`] has their payloads. The root has the
-//! messages of version 0.1.0, which stay valid.
+//! [`calls`] has the calls and replies, and [`wire`] has their payloads.
 //! [`calls::binary`] has a faster encoding of the most frequent frames.
 //!
 //! This crate has no logic: the server validates names and computes times.
@@ -31,7 +30,6 @@
 mod call;
 pub mod calls;
 mod claim_all;
-mod compat;
 mod debug;
 mod decimal;
 mod event;
@@ -60,27 +58,8 @@ pub mod websocket;
 pub mod wire;
 mod yaml;
 
-pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
-pub use compat::binary;
-pub use compat::credentials::{CallerIdentity, ChangeTokens, CreateToken, TokenChange, TokenView, Tokens};
-pub use compat::{
-    Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, LeaseQueue,
-    NamespaceChange, NamespaceView, Namespaces, Page, QueuedWaiter, Release, Reply, ServerFrame, Step,
-    Welcome,
-};
-pub use event::*;
-pub use frame::{Cancel, Going, Push};
-pub use inspect::{GetQueue, GrantAge, NamespaceUsage, NamespacesInUse};
 pub use juju::*;
 pub use lease as rules;
-pub use members::*;
-pub use problem::*;
-pub use read::{Check, Count, Get, History, List, Wait, Watch};
-pub use reply::{
-    Checked, Cooldown, Counted, End, EndOf, Ending, Ends, ErrorBody, Free, Pinned, Released, Stale, Watching,
-};
-pub use span::Span;
-pub use status::*;
 pub use yaml::YamlText;
 
 /// The version of the API that this crate speaks: the `/v1` of every path.

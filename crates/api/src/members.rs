@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Stale, decimal};
+use crate::decimal;
+use crate::reply::Stale;
 
 /// List or change the cluster's members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,6 +5,15 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::decimal;
+use crate::reply::End;
+
+/// The body of every HTTP error response.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ErrorBody {
+    /// The error.
+    pub error: Problem,
+}
 
 /// An error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -36,7 +45,7 @@ pub struct Problem {
     /// For `lost`: how the grant ended, if the history still contains it. For `cooldown`: the
     /// release that started the cooldown, if a release did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub end: Option<Box<crate::End>>,
+    pub end: Option<Box<End>>,
     /// How long to wait before retrying, in milliseconds. The server adds jitter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,

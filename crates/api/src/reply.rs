@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Problem, decimal};
+use crate::decimal;
 
 /// The response to a successful claim, acquire or extend.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -312,12 +312,4 @@ pub struct Welcome {
     /// The only holder name that the caller's credential may use, if it is a unit's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holder: Option<String>,
-}
-
-/// The body of every HTTP error response.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct ErrorBody {
-    /// The error.
-    pub error: Problem,
 }

@@ -1,6 +1,7 @@
 //! `Debug` output must not reveal an instance.
 
-use tenure_api::{Acquire, Call, Claim, Extend, Release, Transfer, wire};
+use tenure_api::calls::Call;
+use tenure_api::wire::{Acquire, Claim, ClaimAll, Extend, Release, Transfer};
 
 #[test]
 fn no_call_shows_its_instance() {
@@ -14,9 +15,8 @@ fn no_call_shows_its_instance() {
     ];
     for call in calls {
         assert!(!format!("{call:?}").contains("8712345098123"), "{call:?}");
-        assert!(!format!("{:?}", wire::Call::from(call)).contains("8712345098123"));
     }
-    let claim = wire::ClaimAll { instance: Some(instance), ..wire::ClaimAll::default() };
+    let claim = ClaimAll { instance: Some(instance), ..ClaimAll::default() };
     assert!(!format!("{claim:?}").contains("8712345098123"));
     assert!(!format!("{:?}", tenure_api::rules::Instance(instance)).contains("8712345098123"));
 }

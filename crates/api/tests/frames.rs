@@ -146,33 +146,9 @@ fn large_bulk_reply_uses_bounded_memory() {
 }
 
 #[test]
-fn frozen_call_round_trips_or_rejects_a_newer_field() {
-    let calls = [
-        (r#"{"extend":{"name":"a","token":"1"@}}"#, r#","value":"v""#),
-        (r#"{"bulk":[{"release":{"name":"a","token":"1"@}}]}"#, r#","cooldown_ms":5"#),
-        (r#"{"acquire":{"name":"a","holder":"h"@}}"#, r#","slots":2"#),
-        (r#"{"hello":{"version":1,"agent":"a"@}}"#, r#","needs":3"#),
-    ];
-    for (call, field) in calls {
-        assert!(read::<tenure_api::Call>(&call.replace('@', "")), "{call}");
-        let newer = call.replace('@', field);
-        assert!(read::<tenure_api::calls::Call>(&newer) && !read::<tenure_api::Call>(&newer), "{newer}");
-    }
-}
-
-#[test]
-fn only_the_current_reply_keeps_the_name_of_a_refusal() {
+fn reply_keeps_the_name_of_a_refusal() {
     let text = r#"{"error":{"code":"held","name":"b","message":"m"}}"#;
-    let problem = tenure_api::Problem::new(tenure_api::Code::Held, "m");
-    assert_eq!(tenure_api::Reply::Error(problem.clone()), serde_json::from_str(text).unwrap());
+    let problem = tenure_api::wire::Problem::new(tenure_api::wire::Code::Held, "m");
     let blocked = tenure_api::wire::Blocked { name: "b".to_owned(), problem };
     assert_eq!(tenure_api::calls::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
-}
-
-#[test]
-fn frozen_welcome_has_only_the_fields_of_the_first_release() {
-    let text = r#"{"version":1,"server":"s","cluster":"c","predecessors":["b"],"member":"2"}"#;
-    let expected =
-        tenure_api::Welcome { version: 1, server: "s".to_owned(), cluster: "c".to_owned(), member: 2 };
-    assert_eq!(serde_json::from_str::<tenure_api::Welcome>(text).unwrap(), expected);
 }

@@ -38,11 +38,6 @@ impl Role {
     pub const KNOWN: &[Role] =
         &[Role::Unit, Role::AppAdmin, Role::Reader, Role::Operator, Role::Auditor, Role::Backup, Role::App];
 
-    /// The roles up to cluster version 4.
-    #[deprecated(note = "use `KNOWN`, which also has the newer roles")]
-    pub const ALL: [Role; 6] =
-        [Role::Unit, Role::AppAdmin, Role::Reader, Role::Operator, Role::Auditor, Role::Backup];
-
     /// The role's name.
     pub const fn as_str(self) -> &'static str {
         match self {

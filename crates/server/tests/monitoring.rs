@@ -1,6 +1,6 @@
 //! The metrics, the overview and the queue, on real members and under real faults.
 
-use api::Severity;
+use api::wire::Severity;
 use serde_json::json;
 use support::guarded::Guarded;
 use support::{Node, ask, call, three_with, token, until};

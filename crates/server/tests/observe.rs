@@ -1,6 +1,6 @@
 //! Creates grants, and reads the metrics and the status that show them.
 
-use api::ClusterStatus;
+use api::wire::ClusterStatus;
 use serde_json::{Value, json};
 use support::{Node, token, until};
 

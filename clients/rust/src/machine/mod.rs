@@ -24,7 +24,6 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`steps`] | inputs and effects |
-//! | `compat` | those of version 0.1.3, at the root of this module |
 //! | `op`, `dispatch` | the state of a call; sending, retries and timeouts |
 //! | `acquire`, `watch` | what these two calls need in addition |
 //! | `hold_all` | waiting for several leases, in name order |
@@ -42,7 +41,6 @@
 mod acquire;
 mod assignment;
 mod cluster_binding;
-mod compat;
 mod connections;
 mod deadlines;
 mod dispatch;
@@ -72,7 +70,6 @@ use api::wire::Problem;
 pub(crate) use assignment::takes_lease;
 use cluster_binding::Clusters;
 pub use cluster_binding::ForeignEndpoint;
-pub use compat::{Effect, Input, Request, Response};
 use connections::Connections;
 use hold_all::HoldAll;
 pub use instance::Instance;
@@ -180,7 +177,7 @@ impl Machine {
         }
     }
 
-    /// When the machine wants [`Input::Wake`], if at all.
+    /// When the machine wants [`steps::Input::Wake`], if at all.
     pub fn next_wake(&self) -> Option<Instant> {
         self.timers.first()
     }

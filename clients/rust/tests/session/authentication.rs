@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, ClusterBinding, Code, Endpoint, Error, Session, Unavailable, compat, fetch};
+use tenure_client::{Acquire, Code, Endpoint, Error, Session, Unavailable, fetch};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::member::*;
@@ -66,12 +66,4 @@ async fn only_the_latest_failure_counts() {
     let session = Session::open(options(vec![responding(401, 503).await])).unwrap();
     let error = session.with_deadline(TIMEOUT).claim(claim("a")).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable(Unavailable::Unreachable(_))), "{error:?}");
-}
-
-#[tokio::test]
-async fn first_release_reports_http_401_as_unreachable() {
-    let options = options(vec![responding(401, 401).await]);
-    let error = compat::connect(options, ClusterBinding::default()).await.unwrap_err();
-    let Error::Unavailable(Unavailable::Unreachable(tries)) = error else { panic!("{error:?}") };
-    assert!(tries[0].cause.starts_with("HTTP 401"), "programs depend on this prefix: {tries:?}");
 }

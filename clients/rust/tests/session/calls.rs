@@ -44,7 +44,7 @@ async fn grant_is_claimed_extended_and_released() {
         assert!(matches!(call, Call::Release(release) if release.token == 7 && release.instance.is_some()));
         peer.reply(id, no(Code::NoLeader)).await;
         let (id, _) = peer.call().await;
-        peer.reply(id, Reply::Released(api::Released { token: 7 })).await;
+        peer.reply(id, Reply::Released(api::wire::Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(session.release(&grant), server);
     assert!(released.is_ok());
@@ -116,7 +116,7 @@ async fn interrupted_read_is_retried() {
         let mut peer = member.accept().await;
         let (id, call) = peer.call().await;
         assert!(matches!(call, Call::Wait(wait) if wait.after == Some(4)));
-        peer.reply(id, Reply::Free(api::Free { revision: 5 })).await;
+        peer.reply(id, Reply::Free(api::wire::Free { revision: 5 })).await;
         peer
     };
     let (outcome, _peer) = tokio::join!(session.wait("default", "a", Some(4), None), server);
@@ -177,7 +177,7 @@ async fn oversized_frame_is_refused_locally() {
     }
     // The next frame that the member sees is this one.
     let (page, (id, call)) = tokio::join!(
-        async { tokio::time::timeout(Duration::ZERO, session.list(api::List::default())).await },
+        async { tokio::time::timeout(Duration::ZERO, session.list(api::wire::List::default())).await },
         peer.call()
     );
     assert!(page.is_err() && id > 0 && matches!(call, Call::List(_)));
@@ -186,12 +186,12 @@ async fn oversized_frame_is_refused_locally() {
 #[tokio::test]
 async fn raw_claim_gets_the_sessions_instance() {
     let (_member, mut peer, session) = connected().await;
-    let call = Call::Claim(api::Claim {
+    let call = Call::Claim(api::wire::Claim {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         holder: "h".to_owned(),
         ttl_ms: Some(1_000),
-        ..api::Claim::default()
+        ..api::wire::Claim::default()
     });
     let (reply, sent) = tokio::join!(session.execute(call, Duration::from_secs(60)), peer.grant(7));
     assert!(matches!(reply, Ok(Reply::Granted(grant)) if grant.token == 7));

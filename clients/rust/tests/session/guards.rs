@@ -103,7 +103,7 @@ async fn a_guard_keeps_its_lease_until_it_is_released() {
             (id, call) = peer.call().await;
         }
         assert!(matches!(call, Call::Release(release) if release.token == 7));
-        peer.reply(id, Reply::Released(api::Released { token: 7 })).await;
+        peer.reply(id, Reply::Released(wire::Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(guard.release(), server);
     assert!(released.is_ok());
@@ -181,7 +181,7 @@ async fn transfer_ends_belief_before_it_is_sent() {
         assert!(!guard.is_held(), "belief ended before the transfer was even received");
         assert!(matches!(call, Call::Transfer(transfer)
             if transfer.token == 7 && transfer.to == "other" && transfer.instance == guard.instance()));
-        peer.reply(id, Reply::Released(api::Released { token: 7 })).await;
+        peer.reply(id, Reply::Released(wire::Released { token: 7 })).await;
     };
     let (handed_on, ()) = tokio::join!(session.transfer(guard.grant(), Transfer::to("other")), server);
     assert!(handed_on.is_ok());

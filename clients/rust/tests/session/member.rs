@@ -154,7 +154,7 @@ pub(crate) fn unconfirmed(name: &str, token: u64, ttl_ms: u64) -> Reply {
 }
 
 pub(crate) fn lost(token: u64, why: &str, reason: Option<&str>) -> Reply {
-    let end = api::End {
+    let end = wire::End {
         token,
         holder: "h".to_owned(),
         why: why.to_owned(),
@@ -162,7 +162,7 @@ pub(crate) fn lost(token: u64, why: &str, reason: Option<&str>) -> Reply {
         ago_ms: 10,
         remained_ms: 100,
     };
-    Reply::Error(Problem { end: Some(Box::new(end)), ..Problem::new(api::Code::Lost, "simulated error") })
+    Reply::Error(Problem { end: Some(Box::new(end)), ..Problem::new(wire::Code::Lost, "simulated error") })
 }
 
 pub(crate) fn lease(name: &str) -> Reply {
@@ -178,7 +178,7 @@ pub(crate) fn lease(name: &str) -> Reply {
     }))
 }
 
-pub(crate) fn no(code: api::Code) -> Reply {
+pub(crate) fn no(code: wire::Code) -> Reply {
     Reply::Error(Problem::new(code, "simulated error"))
 }
 

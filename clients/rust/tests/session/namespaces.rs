@@ -27,7 +27,7 @@ async fn program(kind: &str) {
         let refuse = async {
             let (id, Call::Claim(claim)) = peer.call().await else { panic!() };
             println!("claimed in {};", claim.namespace);
-            peer.reply(id, no(api::Code::Held)).await;
+            peer.reply(id, no(api::wire::Code::Held)).await;
         };
         tokio::join!(session.claim(claim), refuse).0.unwrap_err();
     }

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::wire::Watching;
-use tenure_client::{
-    Acquire, ClusterBinding, Endpoint, Error, LeaseSet, Period, Session, Term, Watch, compat,
-};
+use tenure_client::{Acquire, ClusterBinding, Endpoint, Error, LeaseSet, Period, Session, Term, Watch};
 
 use crate::member::*;
 
@@ -122,12 +120,6 @@ async fn unreachable_endpoint_may_be_the_own_cluster() {
     let (foreign, connections) = serve(Member::start().await, "new-id");
     let session = Session::open_in(options(vec![foreign, nowhere().await]), bound()).unwrap();
     assert_keeps_waiting(session, &connections).await;
-}
-
-#[tokio::test]
-async fn first_release_keeps_waiting() {
-    let (foreign, connections) = serve(Member::start().await, "new-id");
-    assert_keeps_waiting(compat::open(options(vec![foreign]), bound()).unwrap(), &connections).await;
 }
 
 #[tokio::test]

@@ -7,24 +7,24 @@ use tenure_client::{Error, Revocation, Session, Unavailable, Watcher};
 use crate::member::*;
 
 fn events(id: u64, revisions: impl IntoIterator<Item = u64>) -> Push {
-    let event = |revision| api::Event {
+    let event = |revision| api::wire::Event {
         revision,
         namespace: "default".to_owned(),
         name: "a".to_owned(),
-        what: api::What::Confirmed(api::EventToken { token: revision }),
+        what: api::wire::What::Confirmed(api::wire::EventToken { token: revision }),
     };
-    Push::Events(api::Events { id, events: revisions.into_iter().map(event).collect() })
+    Push::Events(api::wire::Events { id, events: revisions.into_iter().map(event).collect() })
 }
 
 async fn begin(peer: &mut Peer, revision: u64) -> (u64, Option<u64>) {
     let (id, call) = peer.call().await;
     let Call::Watch(watch) = call else { panic!("{call:?}") };
-    peer.reply(id, Reply::Watching(api::Watching { revision })).await;
+    peer.reply(id, Reply::Watching(api::wire::Watching { revision })).await;
     (id, watch.after)
 }
 
 async fn watching(session: &Session, peer: &mut Peer) -> (Watcher, u64) {
-    let (watcher, (id, _)) = tokio::join!(session.watch(api::Watch::default()), begin(peer, 10));
+    let (watcher, (id, _)) = tokio::join!(session.watch(api::wire::Watch::default()), begin(peer, 10));
     (watcher.unwrap(), id)
 }
 
@@ -100,22 +100,23 @@ async fn admin_calls_and_reads_return_their_replies() {
         call
     };
 
-    let revoke = api::Revoke { token: 7, ..api::Revoke::default() };
-    let ending = api::Ending { token: 7, remaining_ms: 9 };
+    let revoke = api::wire::Revoke { token: 7, ..api::wire::Revoke::default() };
+    let ending = api::wire::Ending { token: 7, remaining_ms: 9 };
     let (revoked, _) = tokio::join!(session.revoke(revoke), answer(&mut peer, Reply::Ending(ending.clone())));
     assert_eq!(revoked, Ok(Revocation::Ending(ending)));
 
-    let (pinned, call) = tokio::join!(session.pin(api::Pin::default()), answer(&mut peer, Reply::Done));
+    let (pinned, call) = tokio::join!(session.pin(api::wire::Pin::default()), answer(&mut peer, Reply::Done));
     assert!(pinned == Ok(()) && matches!(call, Call::Pin(_)));
-    let (unpinned, call) = tokio::join!(session.unpin(api::Unpin::default()), answer(&mut peer, Reply::Done));
+    let (unpinned, call) =
+        tokio::join!(session.unpin(api::wire::Unpin::default()), answer(&mut peer, Reply::Done));
     assert!(unpinned == Ok(()) && matches!(call, Call::Unpin(_)));
 
-    let ends = api::Ends { ends: Vec::new(), revision: 3 };
-    let history = session.history(api::History::default());
+    let ends = api::wire::Ends { ends: Vec::new(), revision: 3 };
+    let history = session.history(api::wire::History::default());
     let (history, _) = tokio::join!(history, answer(&mut peer, Reply::Ends(ends.clone())));
     assert_eq!(history, Ok(ends));
 
-    let checked = api::Checked { token: 7, holder: "h".to_owned(), remaining_ms: 9, revision: 3 };
+    let checked = api::wire::Checked { token: 7, holder: "h".to_owned(), remaining_ms: 9, revision: 3 };
     let check = session.check("default", "a", 7);
     let (check, call) = tokio::join!(check, answer(&mut peer, Reply::Checked(checked.clone())));
     assert_eq!(check, Ok(checked));

@@ -3,13 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Call, Reply};
-use crate::Push;
+use crate::frame::Push;
 
 /// A frame from the client: a call and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ClientFrame {
     /// An id that the client chooses. The reply repeats it.
     pub id: u64,
@@ -27,7 +26,6 @@ impl ClientFrame {
 /// A frame from the server: a reply with its call's id, or a push.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ServerFrame {
     /// Which call this answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]

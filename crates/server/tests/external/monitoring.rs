@@ -1,6 +1,6 @@
 //! The metrics under promtool, and the overview of servers on PostgreSQL.
 
-use api::Severity;
+use api::wire::Severity;
 use serde_json::json;
 use support::guarded::Guarded;
 use support::{Database, Node, program, until};
