@@ -3,22 +3,47 @@
 //! The tags `claim` and `error` each stand for two variants, which serde cannot derive. So it
 //! decodes an enum with one variant for each tag, and `From` converts that.
 
-/// Defines `Call`. `[skip]` marks the two rows that are decoded through `AnyClaim`.
+/// Defines `Call` and `Composite`. `[skip]` marks the two rows that are decoded through `AnyClaim`.
 macro_rules! calls {
     ($(
         $(#[$meta:meta])*
-        $tag:ident($request:ty) $([$skip:ident])? -> $($reply:ident)|+, $effect:ident $(, $deadline:ident)?;
+        $tag:ident($request:ty) $([$skip:ident])? -> $($reply:ident)|+,
+            $effect:ident $([$kind:ident])? $(, $deadline:ident)?;
     )*) => {
         /// A request on a session.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         #[serde(rename_all = "snake_case", from = "CallJson")]
-        #[non_exhaustive]
         pub enum Call {
             $($(#[$meta])* $tag($request),)*
         }
 
+        /// A call that has several steps, or queries other members. The server runs it as a task.
+        #[derive(Debug)]
+        pub enum Composite {
+            $($(#[doc = concat!("Its kind is `", stringify!($kind), "`.")] $tag($request),)?)*
+        }
+
+        impl TryFrom<Call> for Composite {
+            type Error = Call;
+
+            fn try_from(call: Call) -> Result<Composite, Call> {
+                match call {
+                    $($(Call::$tag(request) if is_composite!($kind, request) => Ok(Composite::$tag(request)),)?)*
+                    simple => Err(simple),
+                }
+            }
+        }
+
         impl Call {
+            /// Whether the call converts to a [`Composite`].
+            pub fn is_composite(&self) -> bool {
+                match self {
+                    $($(Call::$tag(_request) => is_composite!($kind, _request),)?)*
+                    _ => false,
+                }
+            }
+
             /// Whether the call can change state. If such a call gets no reply, its outcome is unknown.
             pub fn has_effect(&self) -> bool {
                 match self {
@@ -83,6 +108,15 @@ macro_rules! has_effect {
     };
 }
 
+macro_rules! is_composite {
+    (composite, $request:ident) => {
+        true
+    };
+    (composite_if_read, $request:ident) => {
+        $request.change.is_none()
+    };
+}
+
 /// Defines `Reply`: the listed successes, and the errors.
 macro_rules! replies {
     ($($(#[$meta:meta])* $tag:ident $(($payload:ty))?,)*) => {
@@ -90,7 +124,6 @@ macro_rules! replies {
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         #[serde(rename_all = "snake_case", from = "ReplyJson")]
-        #[non_exhaustive]
         pub enum Reply {
             $($(#[$meta])* $tag $(($payload))?,)*
             /// The reply to any call: an error.

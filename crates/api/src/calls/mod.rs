@@ -1,7 +1,4 @@
-//! The calls and replies of the current protocol, and the frames that carry them.
-//!
-//! These types grow with the protocol, so they are `non_exhaustive`. [`crate::wire`] has the
-//! payloads of version 0.1.3, which never change.
+//! The calls and replies, and the frames that carry them. [`crate::wire`] has most payloads.
 
 #[macro_use]
 mod macros;
@@ -23,7 +20,8 @@ use crate::{
     reply::*, schedule::*, search::*, tokens::*, upgrade::*,
 };
 
-// Tag(request) -> replies, effect, the request's field for its deadline;
+// Tag(request) -> replies, effect [kind], the request's field for its deadline;
+// A call without a kind is simple: the server starts it in one step. See `Composite` for the others.
 calls! {
     /// Identifies the client program and its API version. Optional; answered by `welcome`.
     Hello(Hello) -> Welcome, read;
@@ -60,9 +58,9 @@ calls! {
     /// Answered by `ends`.
     History(History) -> Ends, read;
     /// Answered by `queue`.
-    Queue(GetQueue) -> Queue, read;
+    Queue(GetQueue) -> Queue, read [composite];
     /// Answered by `queues`.
-    Queues(ListQueues) -> Queues, read;
+    Queues(ListQueues) -> Queues, read [composite];
     /// Answered by `rows`.
     Search(Search) -> Rows, read;
     /// Answered by `done`.
@@ -70,7 +68,7 @@ calls! {
     /// Answered by `jobs`.
     Jobs(ListJobs) -> Jobs, read;
     /// Answered by `schedule`.
-    Schedule(GetSchedule) -> Schedule, read;
+    Schedule(GetSchedule) -> Schedule, read [composite];
     /// Answered by `done`.
     ForgetJob(ForgetJob) -> Done, write, deadline_ms;
     /// Answered by `checked`. Refused with `stale_token` or `lost` if the token does not belong to
@@ -79,7 +77,7 @@ calls! {
     /// Answered by `members`.
     Members(ChangeMembers) -> Members, write_if_change, deadline_ms;
     /// Answered by `tokens`.
-    Tokens(ChangeTokens) -> Tokens, write_if_change, deadline_ms;
+    Tokens(ChangeTokens) -> Tokens, write_if_change [composite_if_read], deadline_ms;
     /// Answered by `namespaces`.
     Namespaces(ChangeNamespaces) -> Namespaces, write_if_change, deadline_ms;
     /// Answered by `upgraded`.
@@ -90,9 +88,9 @@ calls! {
     /// further reply, unless it is a direct acquire.
     Cancel(Cancel) -> Cancelled, read;
     /// The successor of `schedule`. Answered by `plan`.
-    Plan(Box<GetPlan>) -> Plan, read;
+    Plan(Box<GetPlan>) -> Plan, read [composite];
     /// Answered by `verdict`.
-    MayStart(Box<GetPlan>) -> Verdict, read;
+    MayStart(Box<GetPlan>) -> Verdict, read [composite];
     /// Answered by `done`.
     RegisterJob(RegisterJob) -> Done, write, deadline_ms;
     /// The successor of `report`. Answered by `done`.
@@ -100,11 +98,11 @@ calls! {
     /// The successor of `jobs`. Answered by `job_records`.
     JobRecords(ListJobs) -> JobRecords, read;
     /// Answered by `requested`.
-    RunJob(RunJob) -> Requested, write, deadline_ms;
+    RunJob(RunJob) -> Requested, write [composite], deadline_ms;
     /// Answered by `done`.
-    PauseJob(PauseJob) -> Done, write, deadline_ms;
+    PauseJob(PauseJob) -> Done, write [composite], deadline_ms;
     /// Answered by `shards`.
-    Shards(GetShards) -> Shards, read;
+    Shards(GetShards) -> Shards, read [composite];
 }
 
 replies! {

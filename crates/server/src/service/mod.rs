@@ -49,7 +49,7 @@ use std::sync::{
 };
 use std::time::{Duration, Instant};
 
-use api::calls::{Call, Reply};
+use api::calls::{Call, Composite, Reply};
 use api::wire::{Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Time, Ttl};
 use replica::{MemberView, Proposal, Status};
@@ -262,33 +262,30 @@ impl Service {
         }
     }
 
-    /// Whether a call has several steps, or queries other members, and so needs [`Service::answer`].
-    pub(crate) fn needs_task(call: &Call) -> bool {
-        use Call::{MayStart, PauseJob, Plan, Queue, Queues, RunJob, Schedule};
-        matches!(call, Queue(_) | Queues(_) | Schedule(_) | Plan(_) | MayStart(_) | RunJob(_) | PauseJob(_))
-            || matches!(call, Call::Shards(_))
-            || matches!(call, Call::Tokens(list) if list.change.is_none())
-    }
-
-    /// Like [`Service::execute`], and also for the calls that [need a task](Service::needs_task).
+    /// Like [`Service::execute`], and also for a [`Composite`] call.
     pub(crate) async fn answer(&self, caller: &Arc<Caller>, call: Call) -> Reply {
-        let result = match call {
-            Call::Queue(it) => self.queue(caller, it).await.map(Reply::Queue),
-            Call::Queues(it) => self.queues(caller, it).await.map(Reply::Queues),
-            Call::Shards(it) => self.shards(caller, it).await.map(Reply::Shards),
-            Call::Schedule(it) => self.plan(caller, it.into()).await.map(|plan| Reply::Schedule(plan.step)),
-            Call::Plan(it) => self.plan(caller, *it).await.map(Reply::Plan),
-            Call::MayStart(it) => self.may_start(caller, *it).await.map(Reply::Verdict),
-            Call::RunJob(it) => self.run_job(caller, it).await,
-            Call::PauseJob(it) => self.pause_job(caller, it).await,
-            Call::Tokens(it) if it.change.is_none() => Ok(self.list_tokens(caller, it.deadline_ms).await),
-            call => Ok(self.execute(caller, call).await),
+        let composite = match Composite::try_from(call) {
+            Ok(composite) => composite,
+            Err(simple) => return self.execute(caller, simple).await,
+        };
+        let result = match composite {
+            Composite::Queue(it) => self.queue(caller, it).await.map(Reply::Queue),
+            Composite::Queues(it) => self.queues(caller, it).await.map(Reply::Queues),
+            Composite::Shards(it) => self.shards(caller, it).await.map(Reply::Shards),
+            Composite::Schedule(it) => {
+                self.plan(caller, it.into()).await.map(|plan| Reply::Schedule(plan.step))
+            }
+            Composite::Plan(it) => self.plan(caller, *it).await.map(Reply::Plan),
+            Composite::MayStart(it) => self.may_start(caller, *it).await.map(Reply::Verdict),
+            Composite::RunJob(it) => self.run_job(caller, it).await,
+            Composite::PauseJob(it) => self.pause_job(caller, it).await,
+            Composite::Tokens(it) => Ok(self.list_tokens(caller, it.deadline_ms).await),
         };
         result.unwrap_or_else(Reply::Error)
     }
 
     /// Starts a call and sends its result to `responder`. Waits, acquires, watches, cancels and
-    /// the calls that [need a task](Service::needs_task) have their own entry points.
+    /// [`Composite`] calls have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
             return responder.reject(stopping());
@@ -296,10 +293,7 @@ impl Service {
         let call = rights::narrowed(caller, call);
         let permitted = match rights::operation_of(&call) {
             Some((operation, scope)) => self.permit(caller, operation, scope),
-            None if rights::needs_only_authentication(&call) => {
-                self.reauthenticate(caller).map(|()| CallPermit::default())
-            }
-            None => Err(Problem::new(Code::Forbidden, "no role has the right to make this call")),
+            None => self.reauthenticate(caller).map(|()| CallPermit::default()),
         };
         let responder = match permitted {
             Ok(permit) => AuditedResponder::new(self.describe(caller, permit, &call), responder),
@@ -332,7 +326,20 @@ impl Service {
             Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
             Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
             Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
-            _ => responder.reject(Problem::new(Code::NotFound, "this member has no handler for the call")),
+            Call::Wait(_)
+            | Call::Acquire(_)
+            | Call::Watch(_)
+            | Call::Cancel(_)
+            | Call::Queue(_)
+            | Call::Queues(_)
+            | Call::Shards(_)
+            | Call::Schedule(_)
+            | Call::Plan(_)
+            | Call::MayStart(_)
+            | Call::RunJob(_)
+            | Call::PauseJob(_) => {
+                responder.reject(Problem::new(Code::NotFound, "this member has no handler for the call"))
+            }
         }
     }
 

@@ -12,13 +12,7 @@ use crate::identity::{
     AccessDenied, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded, Operation, Scope,
 };
 
-/// A hello needs no right. The parts of a bulk call, and of a claim of several leases, are authorized
-/// individually.
-pub(super) fn needs_only_authentication(call: &Call) -> bool {
-    matches!(call, Call::Hello(_) | Call::Bulk(_) | Call::ClaimAll(_))
-}
-
-/// The operation and scope of a call. `None` denies the call, unless it [`needs_only_authentication`].
+/// The operation and scope of a call. `None` if the call needs only authentication.
 pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
     Some(match call {
         Call::Claim(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
@@ -76,7 +70,9 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Namespaces(it) if it.change.is_some() => (Operation::ChangeNamespaces, Scope::Cluster),
         Call::Namespaces(_) => (Operation::Namespaces, Scope::Cluster),
         Call::Upgrade(_) => (Operation::ChangeMembers, Scope::Cluster),
-        _ => return None,
+        Call::Hello(_) | Call::Cancel(_) => return None,
+        // Their parts are authorized individually.
+        Call::Bulk(_) | Call::ClaimAll(_) => return None,
     })
 }
 

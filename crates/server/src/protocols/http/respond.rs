@@ -37,7 +37,7 @@ pub(super) async fn answer_query<T: DeserializeOwned>(
 
 pub(super) async fn answer(context: &RequestContext, call: Call) -> Response {
     // The box keeps the futures of claims and extends small.
-    reply(if Service::needs_task(&call) {
+    reply(if call.is_composite() {
         Box::pin(context.service.answer(&context.caller, call)).await
     } else {
         context.service.execute(&context.caller, call).await

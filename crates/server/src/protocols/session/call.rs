@@ -79,7 +79,7 @@ fn begin_call(
     let serial = outbox.begin(id, kind, Some(due));
     let serial = serial.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
     let responder = SessionResponder { outbox: Arc::clone(outbox), id, serial };
-    if Service::needs_task(&call) {
+    if call.is_composite() {
         let service = Arc::clone(service);
         let caller = Arc::clone(caller);
         tokio::spawn(

@@ -240,7 +240,7 @@ impl Session {
             }
             return self.reject_frame(Some(frame.id), problem);
         }
-        self.has_spawned = Service::needs_task(&frame.call);
+        self.has_spawned = frame.call.is_composite();
         if let Some(reply) = call::begin(&self.service, &self.caller, &self.outbox, frame, now, &mut self.due)
         {
             self.send(&reply);

@@ -102,14 +102,6 @@ fn release(name: &str, token: u64) -> Release {
 }
 
 #[test]
-fn call_without_declared_rights_is_denied() {
-    let bench = Bench::new(100);
-    // A session handles its cancels itself, so `operation_of` has no arm for them.
-    let cancel = Call::Cancel(api::wire::Cancel { id: 1 });
-    assert_eq!(bench.problem(&bench.operator(), cancel).code, Code::Forbidden);
-}
-
-#[test]
 fn abandoned_call_is_still_audited() {
     let bench = Bench::new(100);
     let unit = bench.unit("mysql/0");
