@@ -3,8 +3,7 @@ import { type Command, type Query, withQuery } from "./connections/wire.js";
 import { Election } from "./election.js";
 import { runShards } from "./elections/shards.js";
 import { RefusedError, usageError } from "./errors.js";
-import { runOnceEach, runOnceFor } from "./jobs/occurrence.js";
-import { runOnce } from "./jobs/once.js";
+import { runOnceFor } from "./jobs/occurrence.js";
 import { Scheduler } from "./jobs/scheduler.js";
 import type { Job, Lease, LeaseGroup, ScheduledJob, Shard, Work } from "./lease.js";
 import { lockAll } from "./leases/group.js";
@@ -21,16 +20,14 @@ import type {
   ConnectOptions,
   LeaseOptions,
   LockOptions,
-  OnceEachOptions,
   OnceForOptions,
-  OnceOptions,
   PageOptions,
   RevokeOptions,
   ScheduleOptions,
   ShardsOptions,
   WatchOptions,
 } from "./options.js";
-import type { OccurrenceResult, OnceResult } from "./results.js";
+import type { OccurrenceResult } from "./results.js";
 import { checkCallback, checkKeys, parseName, parseTerms } from "./settings/arguments.js";
 import { configure } from "./settings/config.js";
 
@@ -125,21 +122,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * `onceFor` for a schedule. The key is `occurrenceKey` of the time at which the call starts, so
-   * all machines need the same time zone.
-   *
-   * By default, the call waits for at most one unit, for the leases and for the cluster alike. The
-   * cluster remembers a success for ten units, and at least an hour.
-   *
-   * Prefer `schedule`, which does not guess the occurrence from the time of the call.
-   */
-  onceEach<T>(name: string, options: OnceEachOptions, job: Job<T>): Promise<OccurrenceResult<T>> {
-    return this.session.call(() =>
-      runOnceEach(this.session, parseName("name", name), options, job),
-    );
-  }
-
-  /**
    * Runs a job on one of the machines that call this with the same key. The other calls wait, and
    * get `ran: false` when the job has succeeded. By default, the wait has no limit, and the cluster
    * remembers a success for 30 days. Needs cluster version 3.
@@ -155,27 +137,6 @@ export class Client implements AsyncDisposable {
    */
   onceFor<T>(name: string, options: OnceForOptions, job: Job<T>): Promise<OccurrenceResult<T>> {
     return this.session.call(() => runOnceFor(this.session, parseName("name", name), options, job));
-  }
-
-  /**
-   * Runs a job on only one of the machines that call this. After a success, the job is skipped for
-   * 90% of the period, counted from the start of that run. That is a minimum spacing: a late run
-   * cancels the next one. Needs cluster version 3.
-   *
-   * While the job runs elsewhere or the cluster is unreachable, the call waits for at most 0.9
-   * periods. If that job throws or loses its lease, the next caller runs it. A crash between the
-   * job's end and the release also repeats the job, so the job must be idempotent.
-   *
-   * After a success, the call waits through an outage until the cluster has recorded the run, the
-   * cooldown would be over, its signal aborts, or the client closes.
-   *
-   * If the period exceeds the namespace's limit for the cooldown of a release, the call rejects
-   * with a `UsageError`, and does not start the job.
-   *
-   * Prefer `schedule`, where a late run does not cancel the next one.
-   */
-  once<T>(name: string, options: OnceOptions, job: Work<T>): Promise<OnceResult<T>> {
-    return this.session.call(() => runOnce(this.session, parseName("name", name), options, job));
   }
 
   /**

@@ -12,7 +12,6 @@ export {
   UnknownOutcomeError,
   UsageError,
 } from "./errors.js";
-export { occurrenceKey } from "./jobs/keys.js";
 export type { Job, Lease, LeaseGroup, ReleaseOptions, ScheduledJob, Shard, Work } from "./lease.js";
 export { isBusy, isNotAcquired } from "./leases/not-acquired.js";
 export type { LeaseEvent, LeaseState, Problem, Schemas } from "./messages.js";
@@ -24,15 +23,12 @@ export type {
   LeaseOptions,
   LockOptions,
   OccurrenceOptions,
-  OnceEachOptions,
   OnceForOptions,
-  OnceOptions,
   PageOptions,
   RevokeOptions,
   ScheduleOptions,
   ShardsOptions,
-  Unit,
   WatchOptions,
 } from "./options.js";
-export type { Health, Leader, OccurrenceResult, OnceResult } from "./results.js";
+export type { Health, Leader, OccurrenceResult } from "./results.js";
 export { leaseName } from "./settings/naming.js";

@@ -127,20 +127,6 @@ export interface ShardsOptions extends Pick<LeaseOptions, "ttlMs" | "holder" | "
   signal?: AbortSignal;
 }
 
-export interface OnceOptions extends JobOptions {
-  /** Runs start at least 90% of this time apart: 1 s to 366 days. */
-  periodMs: number;
-  /** Treats the job as done for this period even if it throws, unless it was aborted. */
-  countFailures?: boolean;
-}
-
-/**
- * The interval of a schedule. Days, ISO weeks and months are local (`TZ`). A number is a duration in
- * milliseconds: whole seconds that divide 24 hours. Durations count from midnight UTC. `minute`
- * and `hour` are durations too.
- */
-export type Unit = "minute" | "hour" | "day" | "week" | "month" | number;
-
 export interface OccurrenceOptions extends JobOptions {
   /**
    * How long the cluster remembers that the occurrence is done: 1 s to 366 days. If this time, or
@@ -160,10 +146,6 @@ export interface OccurrenceOptions extends JobOptions {
    * job ends. The run then fails with a `TimedOutError`, and the next caller repeats it.
    */
   maxTimeMs?: number;
-}
-
-export interface OnceEachOptions extends OccurrenceOptions {
-  unit: Unit;
 }
 
 export interface OnceForOptions extends OccurrenceOptions {

@@ -17,8 +17,6 @@ export interface Health {
   reason: string;
 }
 
-export type OnceResult<T> = { ran: true; result: T } | { ran: false };
-
 /** If the occurrence was already done, `doneBy` recorded its run `doneAgoMs` ago. */
 export type OccurrenceResult<T> =
   | { ran: true; key: string; result: T }

@@ -57,7 +57,7 @@ describe("the contract", { timeout: 3 * PATIENCE }, () => {
     await using own = open({ endpoints: endpoint, requestTimeoutMs: 200 });
     const calls = [
       own.election("late").lead(LONG, () => {}),
-      own.once("late-job", { periodMs: 3_600_000 }, () => {}).catch((error: unknown) => error),
+      own.onceFor("late-job", { key: "k" }, () => {}).catch((error: unknown) => error),
     ];
     await assert.rejects(own.get("late"), UnavailableError).finally(() => server.resume());
     await Promise.all(calls);

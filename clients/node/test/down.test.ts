@@ -37,7 +37,7 @@ describe("an unreachable cluster", () => {
     await until(() => mock.callCount() === 2);
   });
 
-  it("does not end the wait of once after connect", { timeout: PATIENCE }, async (context) => {
+  it("does not end the wait of onceFor after connect", { timeout: PATIENCE }, async (context) => {
     context.mock.method(process, "emitWarning", () => {});
     let checks = 0;
     const port = await fakeMember(context, (_, response) => {
@@ -47,7 +47,7 @@ describe("an unreachable cluster", () => {
     const client = await connect({ endpoints: `127.0.0.1:${port}`, requestTimeoutMs: PATIENCE });
     context.after(() => client.close());
     let hasEnded = false;
-    client.once("a", { periodMs: 3_600_000 }, () => {}).catch(() => (hasEnded = true));
+    client.onceFor("a", { key: "k" }, () => {}).catch(() => (hasEnded = true));
     await until(() => checks > 0);
     suspend(2 * PATIENCE);
     const before = checks;

@@ -15,10 +15,8 @@ import {
   TenureError,
   UnavailableError,
   UnknownOutcomeError,
-  type Unit,
   UsageError,
   connect,
-  occurrenceKey,
   open,
 } from "tenure-client";
 import { startServer } from "tenure-client/testing";
@@ -46,7 +44,6 @@ interface Request {
   cron: string;
   ms: number;
   ttl_ms: number;
-  period_ms: number;
   timeout_ms?: number;
   block_ms?: number;
   cooldown_ms?: number;
@@ -54,10 +51,8 @@ interface Request {
   stop_margin_ms?: number;
   restart_after_ms?: number;
   key: string;
-  each?: Unit;
   remember_ms?: number;
   at_most_once?: boolean;
-  unix_ms: number;
   attempts?: number;
   retry_after_ms?: number;
   catch_up_ms?: number;
@@ -124,28 +119,11 @@ async function linger({ id, linger_ms = 0 }: Request, lease: Lease): Promise<voi
   emit(id, { stopped: String(lease.token) });
 }
 
-/** The protocol gives a duration in seconds. */
-function unitOf({ each }: Request): Unit {
-  return typeof each === "number" ? each * 1000 : each!;
-}
-
-function callJob(
-  request: Request,
-  options: LeaseOptions,
-  job: (lease: Lease, key?: string) => Promise<void>,
-): Promise<{ ran: boolean; doneBy?: string }> {
-  const { op, name, key, remember_ms: rememberMs, at_most_once: atMostOnce } = request;
-  if (op === "once") return client.once(name, { ...options, periodMs: request.period_ms }, job);
-  return request.each === undefined
-    ? client.onceFor(name, { ...options, rememberMs, atMostOnce, key }, job)
-    : client.onceEach(name, { ...options, rememberMs, atMostOnce, unit: unitOf(request) }, job);
-}
-
 /** Starts a job that lingers, or else runs until its guard is released or is told to fail. */
 function startJob(request: Request, options: LeaseOptions): Promise<object> {
-  const { id } = request;
+  const { id, name, key, remember_ms: rememberMs, at_most_once: atMostOnce } = request;
   return new Promise((respond, reject) => {
-    const job = (lease: Lease, key?: string): Promise<void> =>
+    const job = (lease: Lease, key: string): Promise<void> =>
       new Promise((finish, fail) => {
         failures.set(id, () => {
           fail(WORK_FAILED);
@@ -154,10 +132,11 @@ function startJob(request: Request, options: LeaseOptions): Promise<object> {
         respond({ ...keep(id, lease, () => (finish(), call)), key });
         if (request.linger_ms !== undefined) finish(linger(request, lease));
       });
-    const call = callJob(request, { ...options, ...stopOptions(request) }, job);
-    call.then(({ ran, doneBy }) => {
-      const done = doneBy && { done: true, done_by: doneBy };
-      if (!ran) respond({ error: "refused", code: "cooldown", ...done });
+    const terms = { ...options, ...stopOptions(request), key, rememberMs, atMostOnce };
+    const call = client.onceFor(name, terms, job);
+    call.then((result) => {
+      if (!result.ran)
+        respond({ error: "refused", code: "cooldown", done: true, done_by: result.doneBy });
     }, reject);
   });
 }
@@ -313,11 +292,8 @@ async function handle(request: Request): Promise<object> {
     case "finish":
       runs.get(request.token)!(request.failure);
       return {};
-    case "once":
     case "occurrence":
       return startJob(request, options);
-    case "occurrence_key":
-      return { key: occurrenceKey(unitOf(request), request.unix_ms) };
     case "fail":
       await failures.get(request.guard)!();
       return {};

@@ -9,23 +9,16 @@ const test = testsOn(servers);
 describe("jobs", { concurrency: true }, () => {
   after(() => servers[Symbol.asyncDispose]());
 
-  test("once runs until one run succeeds", async (client, namespace) => {
-    const hourly = { periodMs: 3_600_000 };
-    const fail = (): Promise<never> => Promise.reject(new RangeError());
-    await assert.rejects(client.once("a", hourly, fail), RangeError);
-    const { promise: waiter, start } = deferred(() => client.once("a", hourly, fail));
-    const outcome = await client.once("a", hourly, async () => {
+  test("a waiter learns that the job is done", async (client, namespace) => {
+    const options = { ...LONG, key: "k" };
+    const { promise: waiter, start } = deferred(() =>
+      client.onceFor("a", options, () => assert.fail("the job ran twice")),
+    );
+    const first = await client.onceFor("a", options, async () => {
       start();
-      await namespace.awaitWaiters("a", 1);
-      return 7;
+      await namespace.awaitWaiters("a/for/k", 1);
     });
-    assert.deepEqual([outcome, await waiter], [{ ran: true, result: 7 }, { ran: false }]);
-    assert.deepEqual(await client.once("a", hourly, fail), { ran: false });
-
-    const abort = (): void => AbortSignal.abort().throwIfAborted();
-    await assert.rejects(client.once("b", { ...hourly, countFailures: true }, abort), DOMException);
-    await assert.rejects(client.once("b", { ...hourly, countFailures: true }, fail), RangeError);
-    assert.deepEqual(await client.once("b", hourly, fail), { ran: false });
+    assert.deepEqual([first.ran, (await waiter).ran], [true, false]);
   });
 
   test("a pool gives each caller one slot", async (client) => {

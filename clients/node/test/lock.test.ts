@@ -107,7 +107,7 @@ describe("locks", { concurrency: true }, () => {
       ["bad_request", () => client.lock("a", Object.fromEntries([["ttl", 15]]))],
       ["bad_request", () => client.lock("a", { slots: 0 })],
       ["bad_request", () => client.withLock("a", {}, 7 as never)],
-      ["bad_request", () => client.once("a", { periodMs: 24 }, () => {})],
+      ["bad_request", () => client.onceFor("a", { key: "k", rememberMs: 24 }, () => {})],
       ["bad_request", () => client.lockAll([])],
       ["bad_request", () => client.lockAll(["\u00fc", "u\u0308"])],
       ["bad_request", () => client.lock("a", { signal: new AbortController() as never })],

@@ -10,7 +10,6 @@ import {
   TenureError,
   UsageError,
   connect,
-  occurrenceKey,
   open,
 } from "tenure-client";
 import { startServer } from "tenure-client/testing";
@@ -69,26 +68,15 @@ describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
   });
 
   test("wrong options start no job", async (client) => {
-    for (const options of [{}, { unit: 900 }, { unit: "15m" }, { unit: "day", key: "k" }])
-      await assert.rejects(client.onceEach("a", options as never, fail), UsageError);
     for (const options of [{}, { key: 7 }, { key: "k", remember: 1000 }, { key: "k", slots: 2 }])
       await assert.rejects(client.onceFor("a", options as never, fail), UsageError);
-    assert.throws(() => occurrenceKey("day", new Date(NaN)), UsageError);
-  });
-
-  it("every calendar unit has a key", () => {
-    const newYear = new Date(2027, 0, 1, 12);
-    assert.deepEqual(
-      (["day", "week", "month"] as const).map((unit) => occurrenceKey(unit, newYear)),
-      ["2027-01-01", "2026-W53", "2027-01"],
-    );
   });
 
   test("a cooldown of the job's own lease names its cause", async (client) => {
-    await client.once("a", { periodMs: 3_600_000 }, succeed);
+    await (await client.lock("a", LONG)).release({ cooldownMs: 3_600_000 });
     const error = await client.onceFor("a", KEY, fail).catch((error: unknown) => error);
     assert(error instanceof RefusedError && error.code === "cooldown");
-    assert.match(error.stack!, /--once-per/);
+    assert.match(error.stack!, /"a" was released with a cooldown/);
   });
 
   it("the lease outlasts a lost marker until the job returns", async () => {

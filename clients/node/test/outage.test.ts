@@ -40,7 +40,7 @@ describe("outages", { timeout: 2 * PATIENCE }, () => {
     const calls = [
       client.lock("a"),
       client.lockAll(["a", "b"]),
-      client.once("a", { periodMs: 3_600_000 }, () => {}),
+      client.onceFor("a", { key: "k" }, () => {}),
       client.watch({ after: 0n }).next(),
       election.observe().next(),
       election.lead(() => {}),

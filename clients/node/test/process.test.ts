@@ -10,7 +10,7 @@ import dns from "node:dns/promises";
 import type { ServerResponse } from "node:http";
 import net from "node:net";
 import { after, describe, it } from "node:test";
-import { connect, occurrenceKey, open } from "tenure-client";
+import { connect, open } from "tenure-client";
 import { Operator, fakeMember, startRelay, suspend } from "./network.js";
 import { LONG, Namespace, PATIENCE, start, startSecured, testsOn, until } from "./servers.js";
 
@@ -152,26 +152,11 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
   test("close lets a leader see its job's cancellation", async (client) => {
     let wasHeld = false;
     await client.election("leader").lead(LONG, async (lease) => {
-      const job = client.once("job", { periodMs: 3_600_000 }, () => void client.close());
+      const job = client.onceFor("job", { key: "k" }, () => void client.close());
       await assert.rejects(job, { why: "closed" });
       wasHeld = lease.held;
     });
     assert(wasHeld);
-  });
-
-  it("only a zone that Node.js ignores is reported", (context) => {
-    const { TZ } = process.env;
-    context.after(() => (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)));
-    const { mock } = context.mock.method(process, "emitWarning", () => {});
-    const applied = ["", "GMT", "Etc/UTC", ":Europe/Berlin", "Asia/Kolkata", "EST5EDT", "JST-9"];
-    const ignored = ["Europe/Berln", "<+0317>-3:17", "CET-1CEST", `${shared.folder}/no-zone`];
-    const reported = [...applied, ...ignored].filter((zone) => {
-      process.env.TZ = zone;
-      mock.resetCalls();
-      occurrenceKey("day", 0);
-      return mock.callCount() > 0;
-    });
-    assert.deepEqual(reported, ignored);
   });
 
   test("close releases before a waiting task rejects", async (client, namespace) => {
@@ -184,7 +169,7 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
       await client.withLock("own", { ttlMs: 3_600_000 }, async ({ signal }) => {
         client.election("taken").observe().next();
         client.lock("taken");
-        client.once("taken", { periodMs: 3_600_000 }, () => {});
+        client.onceFor("taken", { key: "k" }, () => {});
         await sleep(3_600_000, null, { signal });
       });`;
     const child = spawn(process.execPath, ["--input-type=module", "--eval", program], {

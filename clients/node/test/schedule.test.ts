@@ -6,15 +6,7 @@ import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import {
-  type Client,
-  type Job,
-  TimedOutError,
-  UsageError,
-  connect,
-  occurrenceKey,
-  open,
-} from "tenure-client";
+import { type Client, type Job, TimedOutError, UsageError, connect, open } from "tenure-client";
 import { startRelay } from "./network.js";
 import { LONG, Namespace, PATIENCE, start, testsOn, until } from "./servers.js";
 
@@ -156,13 +148,6 @@ describe("schedules", { concurrency: true, timeout: PATIENCE }, () => {
     await assert.rejects(call, { code: "still_held" });
     assert.equal(await reported(namespace, "k"), "wait_timed_out");
     assert(await client.tryLock("a/for/k"));
-  });
-
-  test("hour and minute are durations", async (client) => {
-    const at = new Date("2027-01-01T06:40:30Z");
-    assert.equal(occurrenceKey("HOUR" as never, at), "2027-01-01T06:00Z");
-    assert.equal(occurrenceKey("minute", at), "2027-01-01T06:40Z");
-    assert.match((await client.onceEach("a", { unit: "hour" }, succeed)).key, /:00Z$/);
   });
 
   test("only candidates are standbys", async (client, namespace) => {

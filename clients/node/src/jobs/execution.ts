@@ -1,4 +1,4 @@
-// What all kinds of job share: how they are cancelled, and which runs count.
+// Decides how a job is cancelled, and which runs count.
 
 import { LeaseLostError, TimedOutError } from "../errors.js";
 import type { Work } from "../lease.js";
@@ -67,7 +67,7 @@ export async function execute<T>(
   terms: Terms,
   cancellation: AbortSignal,
   job: Work<T>,
-  key?: string,
+  key: string,
 ): Promise<JobEnd<T>> {
   const run = `the run of "${keeper.grant.name}" for ${key}`;
   using limit = terms.maxTimeMs ? new TimeLimit(terms.maxTimeMs, run, cancellation) : undefined;

@@ -1,24 +1,19 @@
-// The calls that run a job once for each named occurrence, and their options.
+// Runs a job once for a named occurrence, for `onceFor` and `schedule`.
 
 import { inspect } from "node:util";
-import { withQuery } from "../connections/wire.js";
 import { usageError } from "../errors.js";
 import type { Job } from "../lease.js";
 import { rejectNested } from "../leases/nesting.js";
 import type { Session } from "../leases/session.js";
-import type { OnceEachOptions, OnceForOptions } from "../options.js";
+import type { OnceForOptions } from "../options.js";
 import type { OccurrenceResult } from "../results.js";
-import { now } from "../runtime/clock.js";
 import {
   NAME_MAX,
   PERIOD_MAX,
   REMEMBER_DEFAULT,
-  REMEMBER_EACH_MIN,
   REPORTS_VERSION,
-  REPORTS_WAIT,
   SCHEDULES_VERSION,
 } from "../runtime/limits.js";
-import { warnOnce } from "../runtime/warnings.js";
 import {
   type Terms,
   checkCallback,
@@ -27,69 +22,10 @@ import {
   parseTerms,
 } from "../settings/arguments.js";
 import { superviseJob } from "./execution.js";
-import { isOfAnotherUnit, lengthOf, occurrenceKey, resolveUnit } from "./keys.js";
 import { requireVersion } from "./preconditions.js";
 import { type Occurrence, prepare } from "./run.js";
-import { zoneFault } from "./zone.js";
-
-interface Reports {
-  jobs: { attempts: { occurrence: string }[] }[];
-}
 
 const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "stopMarginMs", "maxTimeMs"];
-
-export async function runOnceEach<T>(
-  session: Session,
-  name: string,
-  options: OnceEachOptions,
-  job: Job<T>,
-): Promise<OccurrenceResult<T>> {
-  checkCallback(job);
-  const terms = parseTerms(options, "unit", ...OPTIONS);
-  const unit = resolveUnit(options.unit);
-  const length = lengthOf(unit);
-  const fault = options.atMostOnce && typeof unit === "string" && zoneFault();
-  if (fault) throw usageError(`a job with atMostOnce does not start, because ${fault}`);
-  const key = occurrenceKey(unit, Date.now());
-  if (terms.timeoutMs === undefined) terms.waitEnd = now() + length;
-  const { rememberMs = Math.max(10 * length, REMEMBER_EACH_MIN) } = options;
-  if (rememberMs < length) {
-    warnOnce(
-      "TENURE_SCHEDULE",
-      `rememberMs is ${rememberMs}, so an occurrence of "${name}" can run again within its unit: ` +
-        `give at least ${length}`,
-    );
-  }
-  const result = await superviseJob(session, terms, (terms) =>
-    runOccurrence(session, name, terms, { ...options, key, rememberMs, isOnceEach: true }, job),
-  );
-  if (!result.ran && typeof unit === "number") {
-    using scope = session.scope(terms.signal);
-    // Reports never change the result, and an old cluster has none.
-    await warnOfOtherUnit(session, name, unit, key, scope.signal).catch(() => {});
-  }
-  return result;
-}
-
-/** Durations share keys, as an hour and 24 hours do at midnight. Only the reports show that. */
-async function warnOfOtherUnit(
-  session: Session,
-  name: string,
-  unit: number,
-  key: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const path = withQuery("/v1/jobs", { namespace: session.namespace, name });
-  const { jobs } = await session.read<Reports>(path, signal, { deadline: now() + REPORTS_WAIT });
-  const other = jobs[0]?.attempts.find(({ occurrence }) => isOfAnotherUnit(occurrence, unit, key));
-  if (!other) return;
-  warnOnce(
-    "TENURE_SCHEDULE",
-    `occurrence ${key} of "${name}" is done, but another unit than ${unit} ms may have run it, ` +
-      `because the job has also run for ${other.occurrence}: give each schedule its own name`,
-    `another unit of ${name}`,
-  );
-}
 
 export function runOnceFor<T>(
   session: Session,

@@ -14,7 +14,6 @@ export interface Subject {
   /** Whether the server may know reports. */
   canReport: boolean;
   maxTimeMs?: number;
-  isOnceEach?: boolean;
   /** For the reports of `schedule`. */
   cron?: string;
   zone?: string;
@@ -27,7 +26,7 @@ type Progress = Pick<Schemas["Report"], "started_at_ms" | "outcome" | "ran_ms"> 
 
 /** Reports with the grant of NAME or of the marker. Never rejects. */
 export async function report(
-  { name, key, cron, zone, canReport, maxTimeMs, attempts, isOnceEach }: Subject,
+  { name, key, cron, zone, canReport, maxTimeMs, attempts }: Subject,
   { claimant, grant }: Keeper,
   { reason, ...run }: Progress,
   signal?: AbortSignal,
@@ -38,7 +37,7 @@ export async function report(
   const max_time_ms = Number.isSafeInteger(limit) ? limit : undefined;
   try {
     const fields = { occurrence: key, cron, zone, ...run };
-    const details = { reason, max_time_ms, attempts, once_each: isOnceEach };
+    const details = { reason, max_time_ms, attempts };
     await claimant.report({ name, token: grant.token }, fields, details, scope.signal);
   } catch (error) {
     const isOldCluster = hasCode(problemOf(error), "version", "bad_request", "not_found");

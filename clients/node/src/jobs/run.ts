@@ -66,7 +66,7 @@ export async function prepare(
     try {
       using scope = new Scope(terms.signal, marker.scope.signal);
       keeper = await lockName(session, { ...terms, signal: scope.signal }, occurrence);
-      await checkCooldownLimit(keeper, "rememberMs", occurrence.rememberMs);
+      await checkCooldownLimit(keeper, occurrence.rememberMs);
       using held = new Scope(scope.signal, keeper.scope.signal);
       if (occurrence.mayStart && !(await occurrence.mayStart(held.signal))) throw new Skip();
       const run = new JobRun(terms, occurrence, marker, keeper);
@@ -96,8 +96,8 @@ async function lockName(
     if (!isDone(problemOf(error))) throw error;
     throw withContext(
       error,
-      `occurrence "${key}" has not started, because lease "${name}" is in a cooldown, as after ` +
-        "`once` or `tenure run --once-per`. Use another name, or end it with `tenure revoke --now`",
+      `occurrence "${key}" has not started, because lease "${name}" was released with a cooldown. ` +
+        "Use another name, or end the cooldown with `tenure revoke --now`",
     );
   }
 }
@@ -161,7 +161,7 @@ class JobRun {
   }
 
   #done(caller: AbortSignal): Handover {
-    return { cooldown: () => this.occurrence.rememberMs, isRecord: true, caller };
+    return { cooldownMs: this.occurrence.rememberMs, isRecord: true, caller };
   }
 
   /** Records the occurrence as done. If it rejects, the job must not start, and no lease is held. */

@@ -76,7 +76,7 @@ export class HeldLease implements Lease {
       if (options?.constructor === Object) checkKeys(options, ["cooldownMs"]);
       const cooldownMs = options?.cooldownMs ?? 0;
       checkRange("cooldownMs", cooldownMs, 0, PERIOD_MAX);
-      return this.#keeper.giveUp(cooldownMs > 0 ? { cooldown: () => Math.ceil(cooldownMs) } : {});
+      return this.#keeper.giveUp({ cooldownMs: Math.ceil(cooldownMs) });
     });
   }
 

@@ -21,8 +21,7 @@ import { Releaser } from "./releaser.js";
 /** How the holder gives up a grant. Without fields, it is a plain release. */
 export interface Handover {
   successor?: string;
-  /** Returns the cooldown in milliseconds, whenever a release is sent. */
-  cooldown?: () => number;
+  cooldownMs?: number;
   /** The cooldown records a job's run, so the result waits through an outage. */
   isRecord?: boolean;
   /** Ends that wait. */
@@ -192,7 +191,11 @@ export class Keeper {
   }
 
   #letGo(handover: Handover): void {
-    const releaser = (this.#releaser = new Releaser(this.claimant, this.grant, handover.cooldown));
+    const releaser = (this.#releaser = new Releaser(
+      this.claimant,
+      this.grant,
+      handover.cooldownMs,
+    ));
     const isOver = isGone(problemOf(this.#reason)) && this.#reason !== this.#marker?.loss;
     // The request leaves in a later microtask, after the signal's listeners have run.
     if (!isOver) this.#result = this.#handOver(releaser, handover);

@@ -12,23 +12,22 @@ export class Releaser {
   /** Why the cluster has refused the cooldown. */
   cooldownError: Error | undefined;
 
-  /** `cooldown` returns milliseconds, whenever a release is sent. */
   constructor(
     private readonly claimant: Claimant,
     private readonly grant: Grant,
-    private cooldown?: () => number,
+    private cooldownMs = 0,
   ) {}
 
   /** If the cluster refuses the cooldown, releases without it, and sets `cooldownError`. */
   async release(signal?: AbortSignal): Promise<void> {
     try {
-      await this.claimant.release(this.grant, this.cooldown?.(), signal);
+      await this.claimant.release(this.grant, this.cooldownMs, signal);
     } catch (error) {
       const refusal = refusalOf(error);
       const isFinal = refusal && !isGone(refusal) && refusal.code !== "unauthenticated";
-      if (!isFinal || !this.cooldown) throw error;
+      if (!isFinal || this.cooldownMs === 0) throw error;
       // The grant still exists, and would block the lease for its ttl.
-      this.cooldown = undefined;
+      this.cooldownMs = 0;
       this.cooldownError = error as Error;
       warn(
         "TENURE_COOLDOWN_REFUSED",
@@ -46,7 +45,7 @@ export class Releaser {
   async persist(caller?: AbortSignal): Promise<void> {
     const { session, terms } = this.claimant;
     using scope = session.scope(caller);
-    const end = now() + (this.cooldown?.() ?? 0);
+    const end = now() + this.cooldownMs;
     /** The error of the latest call that may have taken effect. */
     let doubt: Error | undefined;
     for (let isFirst = true; ; isFirst = false) {

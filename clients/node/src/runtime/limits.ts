@@ -155,8 +155,6 @@ export const COOLDOWN_RETRY_MAX = 1_000;
 // Times of jobs; see docs/internals/writing-a-client.md.
 /** How long the cluster remembers a success of `onceFor`. */
 export const REMEMBER_DEFAULT = 30 * DAY;
-/** The lower bound of that default for `onceEach`. */
-export const REMEMBER_EACH_MIN = 3_600_000;
 /** How long `schedule` waits for a plan. A later response would rest on an old wall clock. */
 export const SCHEDULE_AGE_MAX = 30_000;
 /** The pause of `schedule` after that request has failed. */
@@ -167,12 +165,6 @@ export const VERDICT_WAIT = 10_000;
 export const SCHEDULE_TURNS = 32;
 /** How long a run keeps its turn while it waits for its leases. */
 export const TURN_MAX = 1_000;
-/** How far `onceEach` reads the wall clock ahead. */
-export const LOOK_AHEAD_MAX = 2_000;
-/** How long `onceEach` waits for the reports of a job that is already done. */
-export const REPORTS_WAIT = 1_000;
-/** A success of `once` leaves at least this cooldown, or a tenth of the period if that is less. */
-export const COOLDOWN_FLOOR = 10_000;
 /** A job that ends later than this after its time limit has ignored its cancellation. */
 export const OVERTIME_QUIET = 1_000;
 /** The most bytes of an error's type, and of its message, in a report. */
