@@ -97,7 +97,7 @@ export class Client implements AsyncDisposable {
     );
   }
 
-  /** Takes up to 16 leases in one step if all are free, or returns null. Needs cluster version 3. */
+  /** Takes up to 16 leases in one step if all are free, or returns null. */
   tryLockAll(
     names: readonly string[],
     options: Omit<LeaseOptions, "timeoutMs"> = {},
@@ -107,7 +107,7 @@ export class Client implements AsyncDisposable {
 
   /**
    * Runs a job on a schedule, for a service's whole life. Each occurrence runs on one of the callers,
-   * as with `onceFor`. The default stop margin is a fifth of the ttl. Needs cluster version 10.
+   * as with `onceFor`. The default stop margin is a fifth of the ttl.
    *
    * `options.signal` and `close()` shut it down: it aborts `lease.signal`, waits for the job,
    * releases, and resolves. After a failed run or an outage, it warns and continues. It rejects only
@@ -124,7 +124,7 @@ export class Client implements AsyncDisposable {
   /**
    * Runs a job on one of the machines that call this with the same key. The other calls wait, and
    * get `ran: false` when the job has succeeded. By default, the wait has no limit, and the cluster
-   * remembers a success for 30 days. Needs cluster version 3.
+   * remembers a success for 30 days.
    *
    * The job runs under the lease `name`, so jobs with different keys do not overlap. If it throws or
    * loses a lease, the next caller runs it. A crash between the job's end and the release also

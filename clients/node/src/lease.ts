@@ -7,7 +7,7 @@ export type Work<T> = (lease: Lease) => T | Promise<T>;
 export type Job<T> = (lease: Lease, key: string) => T | Promise<T>;
 
 export interface ReleaseOptions {
-  /** Refuses every claim of the lease for this long: at most 366 days. Needs cluster version 3. */
+  /** Refuses every claim of the lease for this long: at most 366 days. */
   cooldownMs?: number;
 }
 
@@ -42,7 +42,7 @@ export interface Lease extends AsyncDisposable {
   /** The time since this process won the lease, or 0 if the lease has ended. */
   readonly heldForMs: number;
 
-  /** Changes the text that readers of the lease see. Needs cluster version 3. */
+  /** Changes the text that readers of the lease see. */
   setValue(value: string): Promise<void>;
 
   /**

@@ -162,7 +162,7 @@ export interface ScheduleOptions extends Omit<OccurrenceOptions, "timeoutMs" | "
   catchUpMs?: number;
   /**
    * How many attempts of an occurrence may fail or time out, on all replicas together. Without it,
-   * each replica tries once. Excludes `atMostOnce` and `countFailures`. Needs cluster version 12.
+   * each replica tries once. Excludes `atMostOnce` and `countFailures`.
    */
   attempts?: number;
   /** With `attempts`: the pause after the first failure. It then doubles. Default: 10,000. */

@@ -24,7 +24,7 @@ process.on("warning", ({ message }) => warnings.push(message));
 async function seed(client: Client, { options }: Namespace, name = "a"): Promise<void> {
   await using lease = await client.lock(name, LONG);
   const at = new Date(Date.now() - 300_000);
-  const body = JSON.stringify({
+  const report = {
     ...SCHEDULE,
     namespace: options.namespace,
     name,
@@ -33,9 +33,14 @@ async function seed(client: Client, { options }: Namespace, name = "a"): Promise
     started_at_ms: at.getTime(),
     ran_ms: 1,
     outcome: "succeeded",
-  });
+  };
+  const body = JSON.stringify({ report });
   const headers = { "content-type": "application/json" };
-  const response = await fetch(`http://${endpoint}/v1/report`, { method: "POST", headers, body });
+  const response = await fetch(`http://${endpoint}/v1/jobs/report`, {
+    method: "POST",
+    headers,
+    body,
+  });
   assert(response.ok, await response.text());
 }
 

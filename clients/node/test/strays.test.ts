@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import type { ServerResponse } from "node:http";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { connect } from "tenure-client";
@@ -11,10 +10,6 @@ import { fakeMember } from "./network.js";
 import { PATIENCE, until } from "./servers.js";
 
 const HOUR = 3_600_000;
-
-function hello(response: ServerResponse): void {
-  response.end(JSON.stringify({ cluster: "a".repeat(32), cluster_version: 11 }));
-}
 
 describe("the search for a stray grant", { timeout: PATIENCE }, () => {
   it("skips the slots of other calls", async (context) => {
@@ -28,22 +23,18 @@ describe("the search for a stray grant", { timeout: PATIENCE }, () => {
     const caller = new AbortController();
     const reads: string[] = [];
     const releases: string[] = [];
-    const port = await fakeMember(
-      context,
-      (request, response) => {
-        if (request.method === "GET") {
-          reads.push(request.url!);
-          response.end(JSON.stringify({ leases }));
-        } else if (request.url === "/v1/release") {
-          void text(request).then((body) => {
-            releases.push(body);
-            response.end(body);
-          });
-        } else if (grants.length > 0) response.end(JSON.stringify(grants.pop()));
-        else caller.abort();
-      },
-      { hello },
-    );
+    const port = await fakeMember(context, (request, response) => {
+      if (request.method === "GET") {
+        reads.push(request.url!);
+        response.end(JSON.stringify({ leases }));
+      } else if (request.url === "/v1/release") {
+        void text(request).then((body) => {
+          releases.push(body);
+          response.end(body);
+        });
+      } else if (grants.length > 0) response.end(JSON.stringify(grants.pop()));
+      else caller.abort();
+    });
     await using client = await connect({
       endpoints: `127.0.0.1:${port}`,
       requestTimeoutMs: PATIENCE,
@@ -57,15 +48,11 @@ describe("the search for a stray grant", { timeout: PATIENCE }, () => {
 
   it("runs before a program ends without close", async (context) => {
     let isReleased = false;
-    const port = await fakeMember(
-      context,
-      ({ url }, response) => {
-        if (url === "/v1/acquire") return void child.stdin.end();
-        isReleased ||= url === "/v1/release";
-        response.end(JSON.stringify({ token: "7", held: { holder: "a", token: "7" } }));
-      },
-      { hello },
-    );
+    const port = await fakeMember(context, ({ url }, response) => {
+      if (url === "/v1/acquire") return void child.stdin.end();
+      isReleased ||= url === "/v1/release";
+      response.end(JSON.stringify({ token: "7", held: { holder: "a", token: "7" } }));
+    });
     const program = `
       import { connect } from "tenure-client";
       const client = await connect({ endpoints: "127.0.0.1:${port}", requestTimeoutMs: ${PATIENCE} });

@@ -206,14 +206,13 @@ export class Attempt {
     const { deadline, waitEnd = Infinity, standby } = this.request;
     if (path === "/v1/acquire") {
       const isPool = Boolean(body.slots);
-      const direct = cluster.allowsDirect({ isPool });
+      const direct = !isPool || cluster.allowsDirectSlots;
       // 0 tries a pool once. Other acquires need at least 1 ms.
       const least = isPool ? 0 : 1;
       return {
         ...body,
-        ...(direct && { direct }),
-        ...(isPool && !direct && { value: undefined }), // The confirmation sets it.
-        ...(standby && cluster.version >= limits.SCHEDULES_VERSION && { standby }),
+        ...(direct ? { direct } : { value: undefined }), // The confirmation sets the value.
+        ...(standby && { standby }),
         timeout_ms: limits.clamp(Math.ceil(waitEnd - this.sentAt), least, limits.WAIT_MAX),
       };
     }
@@ -226,9 +225,10 @@ export class Attempt {
     const { cluster, member } = this;
     const { command, deadline, waitEnd = Infinity, isRepeated } = this.request;
     if (command?.path !== "/v1/acquire") return undefined;
-    const mayRepeat = !isRepeated && cluster.version >= limits.HEARTBEATS_VERSION;
     // After a later repeat, the outcome of a timeout would be unknown.
-    const repeatUntil = mayRepeat ? Math.min(waitEnd, deadline) - limits.ACQUIRE_MARGIN : -Infinity;
+    const repeatUntil = isRepeated
+      ? -Infinity
+      : Math.min(waitEnd, deadline) - limits.ACQUIRE_MARGIN;
     const ttlMs = command.body.ttl_ms ?? limits.TTL_DEFAULT;
     return new Monitor(cluster, member, ttlMs, repeatUntil, (verdict) => {
       if (verdict === "silent") cluster.roster.reportSilence(member);

@@ -1,16 +1,11 @@
 import { OtherClusterError } from "../errors.js";
 import type { Signal } from "../runtime/abort.js";
-import { afterRunning, now, sleepUntil } from "../runtime/clock.js";
+import { afterRunning, now } from "../runtime/clock.js";
 import {
   BACKOFF_MAX,
   BACKOFF_MIN,
   CONNECT_TIMEOUT,
-  DIRECT_VERSION,
-  FIRST_VERSION_INTERVAL,
-  NEWEST_VERSION,
   OUTAGE_WARNING_INTERVAL,
-  RECORDS_VERSION,
-  VERSION_INTERVAL,
 } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
 import { warn } from "../runtime/warnings.js";
@@ -38,8 +33,6 @@ export class Cluster {
   holder: string | undefined;
   /** Aborts when the client has closed. */
   readonly open = new Scope();
-  /** The highest version that a member of this cluster has reported. Old servers report none. */
-  #version: number | undefined;
   /** Whether the latest welcome was for the credential of a unit. */
   #isUnit = false;
   readonly #greeter: Greeter;
@@ -77,30 +70,17 @@ export class Cluster {
     return this.roster.isConnected;
   }
 
-  get version(): number {
-    return this.#version ?? 0;
-  }
-
-  get hasJobRecords(): boolean {
-    return this.version >= RECORDS_VERSION;
-  }
-
-  /** Takes the version from a welcome of the client's own cluster. */
-  noteVersion(version: number | undefined): void {
-    if (version !== undefined) this.#version = Math.max(this.version, version);
-  }
-
   /** Whether every endpoint rejects the credential, or belongs to another cluster. */
   get isLockedOut(): boolean {
     return this.members.every((member) => this.#rejections.has(member));
   }
 
   /**
-   * Whether an acquire may ask for a grant that needs no confirmation. A unit cannot list leases,
+   * Whether an acquire may ask for a slot that needs no confirmation. A unit cannot list leases,
    * so it could not find the slot of an aborted call.
    */
-  allowsDirect({ isPool }: { isPool: boolean }): boolean {
-    return this.version >= DIRECT_VERSION && !(isPool && this.#isUnit);
+  get allowsDirectSlots(): boolean {
+    return !this.#isUnit;
   }
 
   /** The error for calls, if every endpoint belongs to another cluster. */
@@ -183,40 +163,18 @@ export class Cluster {
     if (this.isImplicit) checkIsolation(member.endpoint, this.implicitNamespace);
     using scope = new Scope(request.signal);
     using timer = afterRunning(CONNECT_TIMEOUT, () => scope.abort());
-    const welcome = await member.hello({ ...request, signal: scope.signal });
-    const previous = this.#id;
-    const id = this.#bind(member, welcome);
-    if (id !== previous) void this.#followVersion(id);
-    return id;
+    return this.#bind(member, await member.hello({ ...request, signal: scope.signal }));
   }
 
-  /** Learns of an upgrade, and of the version that a starting member did not know yet. */
-  async #followVersion(id: string): Promise<void> {
-    const { signal } = this.open;
-    while (id === this.#id && this.version < NEWEST_VERSION) {
-      const pause = this.#version === 0 ? FIRST_VERSION_INTERVAL : VERSION_INTERVAL;
-      if (!(await sleepUntil(now() + pause, signal, { ref: false }))) return;
-      // Without a member, the next call sends a hello anyway.
-      if (!this.isConnected) continue;
-      const request = { signal, remote: {}, isKeepAlive: true, isBackground: true };
-      await this.#identify(this.current, request).catch(() => {});
-    }
-  }
-
-  #bind(
-    member: Member,
-    { cluster, predecessors, holder, cluster_version }: ClusterIdentity,
-  ): string {
+  #bind(member: Member, { cluster, predecessors, holder }: ClusterIdentity): string {
     if (!cluster)
       throw new Error("the response names no cluster: check that this is a Tenure server");
     if (!this.#id) this.holder = holder?.normalize();
     if (!this.#id || predecessors?.includes(this.#id)) {
       this.#id = cluster;
-      this.#version = undefined;
       this.roster.isConnected = false;
     }
     if (cluster === this.#id) {
-      this.noteVersion(cluster_version);
       this.#isUnit = Boolean(holder);
       for (const [other, why] of this.#rejections)
         if (why instanceof ForeignEndpoint) this.#rejections.delete(other);

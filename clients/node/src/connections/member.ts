@@ -58,10 +58,7 @@ interface HttpRequest extends Demand {
 
 export type HelloRequest = Omit<HttpRequest, "compose" | "priority">;
 
-export type ClusterIdentity = Pick<
-  Schemas["Welcome"],
-  "cluster" | "predecessors" | "holder" | "cluster_version"
->;
+export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors" | "holder">;
 
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {
@@ -118,17 +115,10 @@ export class Member {
     return body as T;
   }
 
-  async hello(request: HelloRequest): Promise<ClusterIdentity> {
+  hello(request: HelloRequest): Promise<ClusterIdentity> {
+    const compose = (): Message => ({ path: "/v1/hello" });
     // An extend may be waiting for this response.
-    const get = (path: string): Promise<ClusterIdentity> =>
-      this.exchange({ ...request, priority: "extend", isHello: true, compose: () => ({ path }) });
-    try {
-      return await get("/v1/hello");
-    } catch (error) {
-      if (problemOf(error)?.code !== "not_found") throw error;
-      // Servers without this path report their cluster in the list of members.
-      return await get("/v1/members?stale=true");
-    }
+    return this.exchange({ ...request, priority: "extend", isHello: true, compose });
   }
 
   /**

@@ -1,8 +1,7 @@
 // Tells a silent member from one at which an acquire waits for its lease.
 //
 // The sign of life is the heartbeat in the acquire's own response, because a probe can reach another
-// member behind the same address. An old member sends no heartbeats, and a proxy may hold them back.
-// So an overdue heartbeat means:
+// member behind the same address. A proxy may hold heartbeats back. So an overdue heartbeat means:
 //
 //   the request has had a heartbeat   the member is silent
 //   it has had none                   probe the endpoint, once an interval

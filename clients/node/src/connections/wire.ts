@@ -13,12 +13,11 @@ export type Command =
   | { path: "/v1/jobs/report"; body: Schemas["ReportAttempt"] }
   | { path: "/v1/jobs/run"; body: Schemas["RunJob"] }
   | { path: "/v1/release"; body: Schemas["Release"] }
-  | { path: "/v1/report"; body: Schemas["Report"] }
   | { path: "/v1/revoke"; body: Schemas["Revoke"] }
   | { path: "/v1/transfer"; body: Schemas["Transfer"] };
 
 export function hasEmptyResponse(path: string): boolean {
-  return ["/v1/report", "/v1/jobs/report", "/v1/jobs/register"].includes(path);
+  return ["/v1/jobs/report", "/v1/jobs/register"].includes(path);
 }
 
 export function encode(body: object): string {

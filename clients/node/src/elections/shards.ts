@@ -8,7 +8,6 @@
 
 import { randomBytes } from "node:crypto";
 import { inspect } from "node:util";
-import { Call } from "../connections/call.js";
 import { refusalOf } from "../connections/problems.js";
 import { withQuery } from "../connections/wire.js";
 import { usageError } from "../errors.js";
@@ -73,7 +72,7 @@ function parseShardTerms({ count, ...options }: ShardsOptions): Terms {
 
 /** Waits for a member's welcome. Calls with the same holder name would count as one worker. */
 async function workerName(session: Session, terms: Terms, signal: AbortSignal): Promise<string> {
-  await new Call(session.cluster, { deadline: Infinity, isWaiting: true }).run(signal);
+  await session.awaitMember(signal);
   const holder = terms.holder ?? session.holder;
   return session.cluster.holder ? holder : `${holder}:${randomBytes(3).toString("hex")}`;
 }
@@ -210,8 +209,7 @@ class Worker {
     const otherCluster = this.session.cluster.otherCluster();
     if (otherCluster) throw otherCluster;
     const code = refusalOf(error)?.code;
-    const cause = code === "not_found" ? "upgrade all members" : code;
-    if (cause) this.#warn([`the shards of "${this.name}" are not balanced: ${cause}`]);
+    if (code) this.#warn([`the shards of "${this.name}" are not balanced: ${code}`]);
   }
 
   /** Emits the warnings that the previous poll did not have. */

@@ -7,13 +7,7 @@ import { rejectNested } from "../leases/nesting.js";
 import type { Session } from "../leases/session.js";
 import type { OnceForOptions } from "../options.js";
 import type { OccurrenceResult } from "../results.js";
-import {
-  NAME_MAX,
-  PERIOD_MAX,
-  REMEMBER_DEFAULT,
-  REPORTS_VERSION,
-  SCHEDULES_VERSION,
-} from "../runtime/limits.js";
+import { NAME_MAX, PERIOD_MAX, REMEMBER_DEFAULT } from "../runtime/limits.js";
 import {
   type Terms,
   checkCallback,
@@ -22,7 +16,6 @@ import {
   parseTerms,
 } from "../settings/arguments.js";
 import { superviseJob } from "./execution.js";
-import { requireVersion } from "./preconditions.js";
 import { type Occurrence, prepare } from "./run.js";
 
 const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "stopMarginMs", "maxTimeMs"];
@@ -50,11 +43,7 @@ export async function runOccurrence<T>(
   checkRange("rememberMs", rememberMs, 1000, PERIOD_MAX);
   // A nested call would otherwise wait for the marker that its own caller holds.
   if (terms.timeoutMs !== 0 && !terms.independent) rejectNested(session, name);
-  const welcome = await requireVersion(session, terms);
-  const version = Math.max(welcome.cluster_version ?? 0, welcome.cluster_version_max ?? 0);
-  const canReport = version >= REPORTS_VERSION;
-  const canReportTimeouts = (welcome.cluster_version ?? 0) >= SCHEDULES_VERSION;
-  const occurrence = { ...options, name, markerName, rememberMs, canReport, canReportTimeouts };
+  const occurrence = { ...options, name, markerName, rememberMs };
   const prepared = await prepare(session, terms, occurrence);
   if (prepared.state === "ready") return { ran: true, key, result: await prepared.run.run(job) };
   const { holder, ago_ms } = prepared.markerEnd;

@@ -5,12 +5,12 @@ import { type Query, withQuery } from "../connections/wire.js";
 import type { Session } from "../leases/session.js";
 import type { Schemas } from "../messages.js";
 import { now } from "../runtime/clock.js";
-import { RECORDS_VERSION, SCHEDULE_AGE_MAX, VERDICT_WAIT } from "../runtime/limits.js";
+import { SCHEDULE_AGE_MAX, VERDICT_WAIT } from "../runtime/limits.js";
 import { messageOf, withContext } from "../runtime/thrown.js";
-import { warn, warnOnce } from "../runtime/warnings.js";
+import { warn } from "../runtime/warnings.js";
 
 /** The cluster's instruction to run an occurrence, or else to sleep until `wakeAt`. */
-export type Step = Schemas["SchedulePlan"] & { wakeAt: number };
+export type Step = Schemas["Plan"] & { wakeAt: number };
 
 /** The options of `schedule` that the cluster applies. */
 interface Rules {
@@ -37,18 +37,10 @@ export class Planner {
   /** Returns undefined if the caller should ask again. */
   async next(signal: AbortSignal): Promise<Step | undefined> {
     const { session } = this;
-    if (this.rules.attempts && !session.cluster.hasJobRecords) {
-      warnOnce(
-        "TENURE_SCHEDULE",
-        `the option attempts of "${this.name}" needs cluster version ${RECORDS_VERSION}, and has ` +
-          "no effect yet: upgrade all servers, then run `tenure members upgrade`",
-      );
-    }
     let askedAt: number | undefined;
     const path = (): string => {
       askedAt ??= now();
-      const route = session.cluster.hasJobRecords ? "/v1/jobs/plan" : "/v1/schedule";
-      return withQuery(route, this.#query());
+      return withQuery("/v1/jobs/plan", this.#query());
     };
     const deadline = now() + SCHEDULE_AGE_MAX;
     let plan: Schemas["Plan"];
@@ -68,7 +60,6 @@ export class Planner {
 
   /** The caller must hold both leases of `key`, so that the answer counts every earlier attempt. */
   async mayStart(key: string, signal: AbortSignal): Promise<boolean> {
-    if (!this.session.cluster.hasJobRecords) return true;
     const path = (): string => withQuery("/v1/jobs/may-start", { ...this.#query(), key });
     const timing = { deadline: now() + VERDICT_WAIT };
     try {
@@ -96,7 +87,6 @@ export class Planner {
 
   #query(): Query {
     const { cron, zone, catchUpMs, attempts, retryAfterMs } = this.rules;
-    const pace = { attempts, retry_after_ms: retryAfterMs && Math.round(retryAfterMs) };
     return {
       namespace: this.session.namespace,
       name: this.name,
@@ -107,7 +97,8 @@ export class Planner {
       started_ms: this.#startedMs,
       after_ms: this.#afterMs,
       catch_up_ms: catchUpMs && Math.round(catchUpMs),
-      ...(this.session.cluster.hasJobRecords && pace),
+      attempts,
+      retry_after_ms: retryAfterMs && Math.round(retryAfterMs),
     };
   }
 }

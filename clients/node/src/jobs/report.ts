@@ -1,7 +1,6 @@
 // Reports the start and the end of an attempt. Reports decide nothing about exclusion, so a failed
 // one only causes a warning.
 
-import { hasCode, problemOf } from "../connections/problems.js";
 import type { Keeper } from "../leases/keeper.js";
 import type { Schemas } from "../messages.js";
 import { messageOf } from "../runtime/thrown.js";
@@ -11,8 +10,6 @@ import { warn } from "../runtime/warnings.js";
 export interface Subject {
   name: string;
   key: string;
-  /** Whether the server may know reports. */
-  canReport: boolean;
   maxTimeMs?: number;
   /** For the reports of `schedule`. */
   cron?: string;
@@ -26,12 +23,11 @@ type Progress = Pick<Schemas["Report"], "started_at_ms" | "outcome" | "ran_ms"> 
 
 /** Reports with the grant of NAME or of the marker. Never rejects. */
 export async function report(
-  { name, key, cron, zone, canReport, maxTimeMs, attempts }: Subject,
+  { name, key, cron, zone, maxTimeMs, attempts }: Subject,
   { claimant, grant }: Keeper,
   { reason, ...run }: Progress,
   signal?: AbortSignal,
 ): Promise<void> {
-  if (!canReport) return;
   using scope = claimant.session.scope(signal);
   const limit = Math.ceil(maxTimeMs ?? Infinity);
   const max_time_ms = Number.isSafeInteger(limit) ? limit : undefined;
@@ -40,8 +36,7 @@ export async function report(
     const details = { reason, max_time_ms, attempts };
     await claimant.report({ name, token: grant.token }, fields, details, scope.signal);
   } catch (error) {
-    const isOldCluster = hasCode(problemOf(error), "version", "bad_request", "not_found");
-    if (isOldCluster || scope.signal.aborted) return;
+    if (scope.signal.aborted) return;
     warn(
       "TENURE_REPORT_FAILED",
       `\`tenure jobs\` may not show the run of "${name}" for "${key}": ${messageOf(error)}`,

@@ -26,8 +26,6 @@ export interface Occurrence extends Subject {
   rememberMs: number;
   atMostOnce?: boolean;
   countFailures?: boolean;
-  /** Whether the cluster knows the outcomes for timeouts. */
-  canReportTimeouts: boolean;
   reportMessages?: boolean;
   /** Set only by `schedule`. */
   mayStart?: (signal: AbortSignal) => Promise<boolean>;
@@ -73,7 +71,7 @@ export async function prepare(
       await run.reportStart();
       return { state: "ready", run };
     } catch (error) {
-      if (hasCode(problemOf(error), "still_held") && occurrence.canReportTimeouts) {
+      if (hasCode(problemOf(error), "still_held")) {
         const run = { started_at_ms: Date.now(), outcome: "wait_timed_out", ran_ms: 0 } as const;
         await report(occurrence, marker, run, terms.signal);
       }
@@ -152,8 +150,7 @@ class JobRun {
     if (outcome === "succeeded") return { outcome };
     if (end.reason) return { outcome, reason: end.reason };
     const reason = failureReason(end.error, this.occurrence.reportMessages);
-    const isPaced = this.occurrence.mayStart && this.keeper.claimant.session.cluster.hasJobRecords;
-    if (outcome !== "terminated" || !isPaced) return { outcome, reason };
+    if (outcome !== "terminated" || !this.occurrence.mayStart) return { outcome, reason };
     if (this.terms.signal?.aborted) return { outcome, reason: "shutdown" };
     // The cluster repeats a terminated run, whatever `attempts` says. So an AbortError from the job's
     // own signal, as for the timeout of a request, must be a failure.
@@ -222,7 +219,7 @@ class JobRun {
     const { marker, keeper } = this;
     // The cluster must know of a failure or a revoke before it lets another replica start.
     const reportsFirst = ending.outcome !== "terminated" || ending.reason === "revoked";
-    if (reportsFirst && keeper.claimant.session.cluster.hasJobRecords) {
+    if (reportsFirst) {
       marker.releasesOnLoss = true;
       await this.#reportEnd(ending);
       await Promise.allSettled([marker.giveUp(), keeper.giveUp()]);
@@ -238,12 +235,7 @@ class JobRun {
     await this.keeper.giveUp().catch(() => {}); // A failed release continues in the background.
   }
 
-  #reportEnd({ outcome, ...rest }: Ending): Promise<void> {
-    if (outcome === "timed_out" && !this.occurrence.canReportTimeouts) outcome = "terminated";
-    return report(this.occurrence, this.keeper, {
-      ...rest,
-      outcome,
-      started_at_ms: this.#startedAt,
-    });
+  #reportEnd(ending: Ending): Promise<void> {
+    return report(this.occurrence, this.keeper, { ...ending, started_at_ms: this.#startedAt });
   }
 }

@@ -9,14 +9,7 @@ import { SERVICE_OPTIONS, canOutlast, untilShutdown } from "../leases/service.js
 import type { Session } from "../leases/session.js";
 import type { ScheduleOptions } from "../options.js";
 import { afterRunning, now, sleepUntil } from "../runtime/clock.js";
-import {
-  ATTEMPTS_MAX,
-  DAY,
-  PERIOD_MAX,
-  SCHEDULES_VERSION,
-  SCHEDULE_PAUSE,
-  TURN_MAX,
-} from "../runtime/limits.js";
+import { ATTEMPTS_MAX, DAY, PERIOD_MAX, SCHEDULE_PAUSE, TURN_MAX } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
 import { isAbort, messageOf, traceOf } from "../runtime/thrown.js";
 import { warn } from "../runtime/warnings.js";
@@ -29,7 +22,6 @@ import {
 } from "../settings/arguments.js";
 import { runOccurrence } from "./occurrence.js";
 import { Planner, type Step } from "./planner.js";
-import { requireVersion } from "./preconditions.js";
 import { Skip } from "./run.js";
 import { turnsOf } from "./turns.js";
 
@@ -120,7 +112,7 @@ export class Scheduler {
     using turn = await turnsOf(session).take(signal);
     const endTurn = (): void => turn[Symbol.dispose]();
     // This call waits through an outage, so that the schedules share one warning.
-    await requireVersion(session, { ...this.#terms, signal }, SCHEDULES_VERSION);
+    await session.awaitMember(signal);
     const step = await this.#planner.next(signal);
     if (!step) return;
     if (step.due) return await this.#runDue(step, signal, endTurn);

@@ -134,7 +134,6 @@ export class Claimant {
     await this.#end({ path: "/v1/transfer", body: { ...this.#grantFields(grant), to } }, {});
   }
 
-  /** An older cluster gets no `details`. */
   async report(
     grant: GrantId,
     run: RunFields,
@@ -142,9 +141,7 @@ export class Claimant {
     signal: Signal,
   ): Promise<void> {
     const report = { ...this.#grantFields(grant), ...run };
-    const command: Command = this.session.cluster.hasJobRecords
-      ? { path: "/v1/jobs/report", body: { report, ...details } }
-      : { path: "/v1/report", body: report };
+    const command: Command = { path: "/v1/jobs/report", body: { report, ...details } };
     await this.#send(command, { deadline: this.session.deadline() }, signal);
   }
 
@@ -162,10 +159,7 @@ export class Claimant {
     if (acquire)
       this.#settledAt = Math.max(now(), acquire.sentAt + EARLY_LOOKS[1]) + EARLY_LOOKS[0];
     // An acquire that has waited has no direct grant.
-    const mayBeDirect =
-      this.session.cluster.allowsDirect({ isPool: false }) &&
-      acquire !== undefined &&
-      now() < acquire.sentAt + DIRECT_WITHIN;
+    const mayBeDirect = acquire !== undefined && now() < acquire.sentAt + DIRECT_WITHIN;
     for (const pause of wasAborted && acquire ? EARLY_LOOKS : []) {
       if (this.session.open.signal.aborted) break;
       // A direct grant would outlast a program that ends without `close` by its whole ttl.
@@ -204,7 +198,7 @@ export class Claimant {
   ): Promise<void> {
     if (doubtUntil === -Infinity) return;
     // Without a direct acquire, a stray slot is unconfirmed, and ends within 2 s.
-    if (this.terms.slots && !this.session.cluster.allowsDirect({ isPool: true })) return;
+    if (this.terms.slots && !this.session.cluster.allowsDirectSlots) return;
     // A closing client cannot wait that long, but its read must not overtake the acquire.
     if (!(await sleepUntil(doubtUntil, this.session.open.signal, { ref })))
       await sleepUntil(this.#settledAt, this.session.cleanup.signal);
@@ -228,15 +222,11 @@ export class Claimant {
 
   /** Extends a grant if it came from the queue, or if its response took too long. */
   async #confirm(belief: Belief, deadline: number, signal: Signal): Promise<Belief> {
-    const { ttlMs, value, slots, timeoutMs, stopMarginMs } = this.terms;
+    const { ttlMs, value, timeoutMs, stopMarginMs } = this.terms;
     if (exactNow() < (stopMarginMs ? belief.extendAt : belief.safeUntil)) return belief;
     const { grant } = belief;
     const window = clamp(ttlMs, CONFIRMATION_MIN, CONFIRMATION_MAX);
-    // Unlike an extend, a claim sets the value in every cluster version.
-    const command: Command =
-      value !== undefined && !slots
-        ? { path: "/v1/claim", body: { ...this.#claimFields(), name: grant.name } }
-        : this.#extendCommand(grant, value);
+    const command = this.#extendCommand(grant, value);
     const timing: Request = {
       priority: "extend",
       deadline: Math.min(deadline, now() + Math.max(window, ttlMs)),

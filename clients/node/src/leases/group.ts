@@ -1,4 +1,3 @@
-import { problemOf } from "../connections/problems.js";
 import { usageError } from "../errors.js";
 import type { Lease, LeaseGroup } from "../lease.js";
 import { now } from "../runtime/clock.js";
@@ -85,10 +84,8 @@ async function claimTogether(
       (await claimant.winAll(names, signal)).map((belief) => new Keeper(claimant, belief)),
     );
   } catch (error) {
-    const { code, field } = problemOf(error) ?? {};
-    const isOldCluster = code === "version" || (code === "bad_request" && field === "names");
     const hasTime = terms.timeoutMs !== 0 && now() < terms.waitEnd + WAIT_SLACK;
-    if (hasTime && (isOldCluster || canRetry(error))) return undefined;
+    if (hasTime && canRetry(error)) return undefined;
     throw error;
   }
 }

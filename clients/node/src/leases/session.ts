@@ -87,6 +87,12 @@ export class Session {
     return this;
   }
 
+  /** Waits through an outage until a member has responded. */
+  async awaitMember(signal: AbortSignal): Promise<void> {
+    if (this.cluster.isConnected) return;
+    await new Call(this.cluster, { deadline: Infinity, isWaiting: true }).run(signal);
+  }
+
   deadline(): number {
     return now() + this.settings.timeoutMs;
   }

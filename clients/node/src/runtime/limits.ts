@@ -6,22 +6,6 @@ export const DEADLINE_MAX = 60_000;
 export const WAIT_MAX = 86_400_000;
 export const DAY = 86_400_000;
 export const PERIOD_MAX = 366 * DAY;
-/** The first cluster version with the cooldowns that jobs need. */
-export const COOLDOWNS_VERSION = 3;
-/** The first cluster version in which every member sends heartbeats. */
-export const HEARTBEATS_VERSION = 5;
-/** The first cluster version that keeps the reports of jobs. */
-export const REPORTS_VERSION = 6;
-/** The first cluster version with schedules, standbys, and the outcomes for timeouts. */
-export const SCHEDULES_VERSION = 10;
-/** The first cluster version that grants a free lease to an acquire without a confirmation. */
-export const DIRECT_VERSION = 11;
-/** The first cluster version with plans, paced attempts and reasons. */
-export const RECORDS_VERSION = 12;
-/** The first cluster version in which a request for a run has an id. Only the test kit uses it. */
-export const REQUEST_IDS_VERSION = 13;
-/** The newest cluster version that changes what this client does. */
-export const NEWEST_VERSION = RECORDS_VERSION;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
 export const ATTEMPTS_MAX = 2 ** 32 - 1;
@@ -46,7 +30,7 @@ export const CONNECT_TIMEOUT = 2_000;
 /** A member closes an authenticated connection that has been idle for 5 minutes. */
 export const IDLE_TIMEOUT = 290_000;
 /**
- * An older or crowded member closes it after 10 s, and a proxy may drop it without notice. A
+ * A crowded member closes it after 10 s, and a proxy may drop it without notice. A
  * request on such a connection is lost, so only a keep-alive uses one that is idle for longer.
  */
 export const STALE_AFTER = 8_000;
@@ -78,10 +62,6 @@ export const HELLO_SHARED = 250;
 export const PROBE_AFTER = 500;
 /** A client without a member reads its endpoints again if the last read is this old. */
 export const ENDPOINTS_AGE_MAX = 100;
-/** How often the client asks for the cluster version while that is below `NEWEST_VERSION`. */
-export const VERSION_INTERVAL = 30_000;
-/** The same, while the member does not know the version yet. */
-export const FIRST_VERSION_INTERVAL = 1_000;
 /** A connection stops reading above this many unparsed bytes. This also limits a response's head. */
 export const BUFFER_MAX = 65_536;
 /** The longest hedge delay in a fast cluster. A response that takes longer is overdue. */

@@ -4,11 +4,10 @@ import { randomUUID } from "node:crypto";
 import { hasCode, problemOf } from "../connections/problems.js";
 import { withQuery } from "../connections/wire.js";
 import { UsageError } from "../errors.js";
-import { requireVersion } from "../jobs/preconditions.js";
 import type { Session } from "../leases/session.js";
 import type { Schemas } from "../messages.js";
 import { now, sleepUntil } from "../runtime/clock.js";
-import { FIRE_POLL, RECORDS_VERSION, REQUEST_IDS_VERSION } from "../runtime/limits.js";
+import { FIRE_POLL } from "../runtime/limits.js";
 import { parseTerms } from "../settings/arguments.js";
 
 /** The first attempt of a requested run. */
@@ -32,7 +31,6 @@ export async function fire(session: Session, name: string, timeoutMs: number): P
       );
     await sleepUntil(now() + FIRE_POLL, signal);
   };
-  await requireVersion(session, terms, RECORDS_VERSION);
   let key: string | undefined;
   while (!(key = await requestRun(session, name)))
     await pause("is not registered: call schedule, or give the program's namespace to fire");
@@ -53,8 +51,7 @@ export async function fire(session: Session, name: string, timeoutMs: number): P
 /** Returns the run's key, or undefined if the job is not registered yet. */
 async function requestRun(session: Session, name: string): Promise<string | undefined> {
   // The session repeats a call whose answer is late. Without an id, that would be a second request.
-  const id = session.cluster.version >= REQUEST_IDS_VERSION ? randomUUID() : undefined;
-  const body = { namespace: session.namespace, name, id };
+  const body = { namespace: session.namespace, name, id: randomUUID() };
   const command = { path: "/v1/jobs/run", body } as const;
   try {
     return (await session.send<Schemas["RequestedRun"]>(command, session.open.signal)).key;
