@@ -9,7 +9,7 @@ import type { ConnectOptions } from "./options.js";
 import { FIRE_TIMEOUT_DEFAULT } from "./runtime/limits.js";
 import { checkKeys, parseName } from "./settings/arguments.js";
 import { configure } from "./settings/config.js";
-import { parseEndpoints } from "./settings/endpoints.js";
+import { parseEndpoint } from "./settings/endpoints.js";
 import { testServers } from "./settings/isolation.js";
 import { attach, attachError } from "./testing/attach.js";
 import { type FiredRun, fire } from "./testing/fire.js";
@@ -81,7 +81,7 @@ export async function startServer(given: TestClientOptions = {}): Promise<TestSe
     : await launch(process.env.TENURE_BIN || packagedServer() || "tenure");
   const defaults = { ...given, namespace: given.namespace ?? server.namespace };
   const kit = {
-    endpoint: parseEndpoints(server.endpoint)[0]!,
+    endpoint: parseEndpoint(server.endpoint)!,
     namespace: shared ? defaults.namespace : undefined,
     inherited: process.env.TENURE_ENDPOINTS,
   };

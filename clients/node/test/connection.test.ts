@@ -105,7 +105,7 @@ describe("connections", { timeout: 3 * PATIENCE }, () => {
       { endpoints: `https://${own}` },
       { endpoints: `https://${own}`, caFile: "-----BEGIN s3cret" },
       { endpoints: own, caFile: "ca.crt" },
-      { endpoints: own, credential: "s3cret" },
+      { endpoints: own, credential: "s3cret word" },
       // 0.0.0.0 would reach the test's server, but is not a loopback address.
       { endpoints: own.replace("127.0.0.1", "0.0.0.0"), credential: "tenure-token-s3cret" },
     ]) {
@@ -150,7 +150,7 @@ describe("connections", { timeout: 3 * PATIENCE }, () => {
     await using servers = await startSecured();
     const file = (name: string): string => `${servers.folder}/${name}`;
     const edited = async (name: string): Promise<string> => {
-      const text = (await readFile(file(name), "utf8")).replaceAll("\n", " ");
+      const text = (await readFile(file(name), "utf8")).replaceAll("\n", "\r\n");
       await writeFile(file(`${name}.edited`), `\ufeff${text}\r\n`, { mode: 0o600 });
       return file(`${name}.edited`);
     };

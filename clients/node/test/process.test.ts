@@ -94,10 +94,10 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
     assert.equal(onWorker.mock.callCount(), 0);
   });
 
-  it("only a variable that resembles Tenure's is reported", async (context) => {
+  it("only a variable that may be meant for the namespace is reported", async (context) => {
     const { mock } = context.mock.method(process, "emitWarning", () => {});
-    const misspelled = ["TENUER_TOKEN", "TENUR_TOKEN", "tenure_tokn"];
-    const names = [...misspelled, "SECURE_TOKEN", "VENTURE_TOKEN"];
+    const misspelled = ["TENURE_NAMSPACE", "TENURE_NS", "TENURE_NAMESPACES"];
+    const names = [...misspelled, "TENURE_PORT", "VENTURE_NAME"];
     for (const name of names) process.env[name] = "1";
     context.after(() => names.forEach((name) => delete process.env[name]));
     await open({ endpoints: shared.members[0].clients }).close();

@@ -1,13 +1,12 @@
 // The file in TENURE_ACCESS_FILE: endpoints, a CA, a namespace and a token, as one JSON object.
-// Every other setting overrides it. No error about an invalid file quotes its content.
+// Every other setting overrides it. No error quotes the file's path or its content.
 
-import { X509Certificate } from "node:crypto";
-import { resolve } from "node:path";
 import { usageError } from "../errors.js";
 import { messageOf } from "../runtime/thrown.js";
-import { type Field, parseToken, repairPem, secretOf } from "./credentials.js";
+import { type Field, checkCertificate, parseToken, secretText } from "./credentials.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
-import { isContent } from "./secrets.js";
+
+const SETTING = "TENURE_ACCESS_FILE";
 
 /** The endpoints, the namespace and the CA are parsed where they are used. */
 interface Content {
@@ -20,8 +19,6 @@ interface Content {
 }
 
 export interface AccessFile extends Pick<Content, "namespace"> {
-  /** Names the file in messages. */
-  source: string;
   endpoints: Field;
   ca?: Field;
   token: Field;
@@ -30,50 +27,56 @@ export interface AccessFile extends Pick<Content, "namespace"> {
 /** Reads the file, if the variable names one. */
 export function loadAccessFile(path: string | undefined): AccessFile | undefined {
   if (!path) return undefined;
-  if (isContent(path)) {
-    throw usageError("TENURE_ACCESS_FILE must be a path: write the JSON to a file with mode 0600");
-  }
-  const source = `TENURE_ACCESS_FILE ${path}`;
   try {
-    return follow(source, readNow(resolve(path))); // The program may change its working directory.
+    return follow(readNow({ setting: SETTING, path }));
   } catch (error) {
-    throw usageError(`${source}: ${messageOf(error)}`);
+    throw usageError(messageOf(error));
   }
 }
 
-function follow(source: string, file: FileCopy): AccessFile {
+function follow(file: FileCopy): AccessFile {
   const first = parse(file);
-  const readAgain = async (name: "endpoints" | "ca" | "token"): Promise<string> => {
-    if (!isRegular(file)) return first[name]; // A pipe has no second content.
-    try {
-      const [copy] = await readLater([file.path]);
-      const current = parse(copy!);
-      // This throws for a damaged CA, which also disqualifies the token.
-      if (current.ca && current.ca !== first.ca) new X509Certificate(repairPem('"ca"', current.ca));
-      if (current.namespace === first.namespace) return current[name];
-    } catch (error) {
-      throw new Error(`${source}: ${messageOf(error)}`, { cause: error });
-    }
-    throw new Error(`${source} has another namespace: restart the program to use it`);
+  const readAgain = async (): Promise<Content> => {
+    if (!isRegular(file)) return first; // A pipe has no second content.
+    const [copy] = await readLater([file]);
+    const current = parse(copy!);
+    // A damaged CA also disqualifies the token.
+    if (current.ca && current.ca !== first.ca)
+      checkCertificate({ source: sourceOf("ca"), text: current.ca });
+    if (current.namespace === first.namespace) return current;
+    throw new Error(`${SETTING} has another namespace: restart the program to use it`);
   };
-  const ca = { source: `"ca" in ${source}`, first: first.ca, read: () => readAgain("ca") };
-  const token = { source, first: first.token, read: () => readAgain("token") };
-  const endpoints = { source, first: first.endpoints, read: () => readAgain("endpoints") };
-  return { ...first, source, endpoints, ca: first.ca ? ca : undefined, token };
+  const field = (name: "endpoints" | "ca" | "token"): Field => ({
+    source: sourceOf(name),
+    first: first[name],
+    read: async () => (await readAgain())[name],
+  });
+  return {
+    namespace: first.namespace,
+    endpoints: field("endpoints"),
+    ca: first.ca ? field("ca") : undefined,
+    token: field("token"),
+  };
+}
+
+/** Names a field in messages. */
+function sourceOf(name: string): string {
+  return `"${name}" in ${SETTING}`;
 }
 
 function parse(file: FileCopy): Content {
-  const fields = parseObject(secretOf(file));
+  const fields = parseObject(secretText(file));
   const endpoints: unknown[] = Array.isArray(fields.endpoints) ? fields.endpoints : [];
   if (endpoints.length === 0 || !endpoints.every((text) => typeof text === "string")) {
-    throw new Error('"endpoints" must be a list of one or more strings');
+    throw new Error(`${sourceOf("endpoints")} must be a list of one or more strings`);
   }
-  const [ca = "", namespace, token = ""] = ["ca", "namespace", "token"].map((name) => {
+  const [ca = "", namespace, text = ""] = ["ca", "namespace", "token"].map((name) => {
     const value = fields[name] ?? undefined;
     if (value === undefined || typeof value === "string") return value;
-    throw new Error(`"${name}" must be a string`);
+    throw new Error(`${sourceOf(name)} must be a string`);
   });
-  return { endpoints: endpoints.join(","), ca, namespace, token: parseToken("the file", token) };
+  const token = parseToken(sourceOf("token"), text);
+  return { endpoints: endpoints.join(","), ca, namespace, token };
 }
 
 function parseObject(text: string): Record<string, unknown> {
@@ -82,5 +85,5 @@ function parseObject(text: string): Record<string, unknown> {
   } catch {
     // The parser's error quotes the file.
   }
-  throw new Error("the file is not a JSON object");
+  throw new Error(`the file in ${SETTING} is not a JSON object`);
 }

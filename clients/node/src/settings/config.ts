@@ -1,5 +1,5 @@
 import { usageError } from "../errors.js";
-import type { ConnectOptions } from "../options.js";
+import type { ConnectOptions, TlsFiles } from "../options.js";
 import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "../runtime/limits.js";
 import { messageOf } from "../runtime/thrown.js";
 import { type AccessFile, loadAccessFile } from "./access-file.js";
@@ -11,16 +11,10 @@ import {
   loadToken,
   reloadingTls,
 } from "./credentials.js";
-import {
-  type Endpoint,
-  endpointsIn,
-  followEndpoints,
-  parseEndpoints,
-  rejectExposed,
-} from "./endpoints.js";
+import { type Endpoint, followEndpoints, parseEndpoints, rejectExposed } from "./endpoints.js";
+import type { FileSetting } from "./files.js";
 import { warnIfUnprocessed, warnOfMisspellings } from "./misspellings.js";
 import { Refreshed } from "./refreshed.js";
-import { isSecret } from "./secrets.js";
 
 /** The checked configuration of a client. */
 export interface Settings {
@@ -90,13 +84,13 @@ export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Sett
 function defaultNamespace(env: NodeJS.ProcessEnv, access?: AccessFile): string {
   const variable = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX);
   if (access?.namespace === undefined) return variable ?? "default";
-  const { source, namespace } = access;
+  const { namespace } = access;
   if (!isName(namespace, NAMESPACE_MAX)) {
-    throw usageError(`${source}: "namespace" is not a valid name`, "bad_name");
+    throw usageError('"namespace" in TENURE_ACCESS_FILE is not a valid name', "bad_name");
   }
   if (variable === undefined || variable === namespace) return namespace;
   throw usageError(
-    `TENURE_NAMESPACE is "${variable}", but ${source} has the namespace "${namespace}": ` +
+    `TENURE_NAMESPACE is "${variable}", but TENURE_ACCESS_FILE has the namespace "${namespace}": ` +
       "unset one of the variables",
   );
 }
@@ -113,7 +107,7 @@ function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): stri
   // could run beside the holder in the intended one.
   if (isName(value, sizeMax)) return value;
   // A long value may be a misplaced secret.
-  const shown = size <= sizeMax && !isSecret(value) ? JSON.stringify(value) : `${size} bytes long`;
+  const shown = size <= sizeMax ? JSON.stringify(value) : `${size} bytes long`;
   throw usageError(
     `${variable} is ${shown}: give 1 to ${sizeMax} bytes of UTF-8 without ` +
       'surrounding white space, invisible characters or the segments "." and "..", or unset it',
@@ -129,9 +123,10 @@ function configureMembers(
   try {
     const list = options.endpoints ?? (env.TENURE_ENDPOINTS || undefined);
     const field = list === undefined ? access?.endpoints : undefined;
+    const source = options.endpoints == null ? "TENURE_ENDPOINTS" : "the option endpoints";
     const endpoints = field
-      ? endpointsIn(field.source, field.first)
-      : parseEndpoints(String(list ?? "127.0.0.1:7400"));
+      ? parseEndpoints(field.source, field.first)
+      : parseEndpoints(source, String(list ?? "127.0.0.1:7400"));
     const { certFile = env.TENURE_CERT, secureContext } = options;
     const hasCertificate = Boolean(certFile) && !secureContext;
     let token = loadToken(options.credential, env);
@@ -155,18 +150,21 @@ function tlsSource(
   endpoints: Endpoint[],
   access?: AccessFile,
 ): TlsSource | undefined {
-  const {
-    caFile = env.TENURE_CA,
-    certFile = env.TENURE_CERT,
-    keyFile = env.TENURE_KEY,
-    secureContext,
-  } = options;
+  const file = (option: keyof TlsFiles, variable: string): FileSetting | undefined => {
+    const isGiven = options[option] !== undefined;
+    const path = isGiven ? options[option] : env[variable];
+    return path ? { setting: isGiven ? `the option ${option}` : variable, path } : undefined;
+  };
+  const ca = file("caFile", "TENURE_CA");
+  const cert = file("certFile", "TENURE_CERT");
+  const key = file("keyFile", "TENURE_KEY");
+  const { secureContext } = options;
   if (endpoints.some((endpoint) => endpoint.usesTls)) {
     return secureContext
       ? Refreshed.of(secureContext)
-      : reloadingTls({ caFile, certFile, keyFile }, access?.ca);
+      : reloadingTls({ ca, cert, key }, access?.ca);
   }
-  if (secureContext || caFile || certFile || keyFile) {
+  if (secureContext || ca || cert || key) {
     throw new Error("certificates are set, but no endpoint uses TLS: add https://, or unset them");
   }
   return undefined;

@@ -1,20 +1,18 @@
-// Loads bearer tokens and certificates. No error quotes a secret.
+// Loads bearer tokens and certificates. An error names the setting, and never its value.
 
-import { X509Certificate } from "node:crypto";
-import { resolve } from "node:path";
+import { X509Certificate, createPrivateKey } from "node:crypto";
 import { type SecureContext, createSecureContext } from "node:tls";
-import type { TlsFiles } from "../options.js";
 import { messageOf } from "../runtime/thrown.js";
 import { warn, warnOnce } from "../runtime/warnings.js";
-import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
+import { type FileCopy, type FileSetting, isRegular, readLater, readNow } from "./files.js";
 import { Refreshed } from "./refreshed.js";
-import { TOKEN_IN_TEXT, isContent } from "./secrets.js";
 
-// Both Tenure tokens and JWTs are accepted.
-const TOKEN = /^(tenure-token-[A-Za-z0-9-]*|eyJ[\w-]*\.[\w-]+\.[\w-]+)$/;
+/** One word of visible ASCII, which is safe in a header. Unlike `\s`, this excludes U+FEFF. */
+const TOKEN = /^\p{White_Space}*([!-~]+)\p{White_Space}*$/u;
+/** A Tenure token or a JWT. */
+const BEARER_TOKEN = /tenure-token-|\beyJ[\w-]*\.[\w-]+\.[\w-]/;
 /** The shortest signature of a JWT has 64 bytes, or 86 characters. */
 const COMPLETE_TOKEN = /^(tenure-token-\w{16}-\w{64}-\w{8}|eyJ[\w-]*\.[\w-]+\.[\w-]{86,})$/;
-const PEM_BLOCK = /-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----/gs;
 
 /** Supplies the TLS settings of each new connection. */
 export type TlsSource = Refreshed<SecureContext>;
@@ -22,7 +20,7 @@ export type TokenSource = Refreshed<string>;
 
 /** A text in a file that can change. */
 export interface Field {
-  /** Names the file in messages. */
+  /** Names the setting in messages. */
   source: string;
   first: string;
   /** The current text. Rejects while the file is unusable. */
@@ -39,13 +37,14 @@ export function loadToken(
   if (TENURE_CREDENTIAL) return fixedToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
   if (TENURE_TOKEN_FILE) return reloadingToken(TENURE_TOKEN_FILE);
   // The form matters, because `tenure run` puts the fencing token in this variable.
-  return TENURE_TOKEN && TOKEN_IN_TEXT.test(TENURE_TOKEN)
+  return TENURE_TOKEN && BEARER_TOKEN.test(TENURE_TOKEN)
     ? fixedToken("TENURE_TOKEN", TENURE_TOKEN)
     : undefined;
 }
 
 function fixedToken(source: string, text: string): TokenSource {
-  const token = parseToken(source, text);
+  // `trim` also drops the byte-order mark of a file that the program has read itself.
+  const token = parseToken(source, String(text).trim());
   warnIfExpiring(source, token);
   return Refreshed.of(token);
 }
@@ -75,16 +74,16 @@ function expiryOf(token: string): number | undefined {
 }
 
 function reloadingToken(path: string): TokenSource {
-  const file = readFirst(path);
-  const first = parseToken(path, secretOf(file));
+  const source = "TENURE_TOKEN_FILE";
+  const file = readNow({ setting: source, path });
+  const first = parseToken(source, secretText(file));
   // A pipe has no second content, and a read that waits for one keeps the process alive.
-  if (!isRegular(file)) return fixedToken(path, first);
-  const absolute = resolve(path); // The program may change its working directory.
+  if (!isRegular(file)) return fixedToken(source, first);
   const read = async (): Promise<string> => {
-    const [copy] = await readLater([absolute]);
-    return secretOf({ ...copy!, path }).trim();
+    const [copy] = await readLater([file]);
+    return parseToken(source, secretText(copy!));
   };
-  return followToken({ source: path, first, read });
+  return followToken({ source, first, read });
 }
 
 /** The source keeps its previous token while the file is unusable, as during a rotation. */
@@ -104,15 +103,24 @@ export function followToken({ source, first, read }: Field): TokenSource {
 }
 
 export function parseToken(source: string, text: string): string {
-  const token = String(text).trim();
-  if (TOKEN.test(token)) return token;
-  throw new Error(`${source} has no valid token: create one with \`tenure token create\``);
+  const token = TOKEN.exec(text)?.[1];
+  if (token) return token;
+  throw new Error(
+    `${source} must hold only a token, which is one word of visible ASCII: ` +
+      "create one with `tenure token create`",
+  );
+}
+
+/** PEM text, and the setting from which it came. */
+interface Pem {
+  source: string;
+  text: string;
 }
 
 /** A context, and the PEM data that it was made from. */
 interface LoadedTls {
   context: SecureContext;
-  pem: (string | undefined)[];
+  pem: Pem[];
 }
 
 /**
@@ -120,26 +128,33 @@ interface LoadedTls {
  * same. It also does so while they are unusable, as during a renewal.
  */
 export function reloadingTls(
-  { caFile, certFile, keyFile }: TlsFiles,
+  { ca, cert, key }: { ca?: FileSetting; cert?: FileSetting; key?: FileSetting },
   defaultCa?: Field,
 ): TlsSource {
-  if (!caFile && !defaultCa)
+  if (!ca && !defaultCa)
     throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
-  if (!certFile !== !keyFile) {
+  if (!cert !== !key) {
     throw new Error(
       "set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither",
     );
   }
-  const ca = caFile ? undefined : defaultCa;
-  const paths = [caFile, certFile, keyFile].filter((path): path is string => Boolean(path));
-  const withCa = (text: string | undefined, files: FileCopy[]): FileCopy[] =>
-    ca ? [{ path: ca.source, data: Buffer.from(text ?? ""), mode: 0 }, ...files] : files;
-  let current = loadTls(withCa(ca?.first, paths.map(readFirst)));
+  const field = ca ? undefined : defaultCa;
+  const files = [ca, cert, key].filter((file) => file !== undefined).map(readNow);
+  const pemOf = (caText: string | undefined, copies: FileCopy[]): Pem[] => {
+    if (key) checkMode(copies.at(-1)!);
+    // The decoder drops a byte-order mark. The loader judges everything else.
+    const pem = copies.map(({ setting, data }) => ({
+      source: setting,
+      text: new TextDecoder().decode(data),
+    }));
+    return field ? [{ source: field.source, text: caText! }, ...pem] : pem;
+  };
+  let current = loadTls(pemOf(field?.first, files));
   let hasWarned = false;
   return new Refreshed(current.context, async () => {
     try {
-      const [text, files] = await Promise.all([ca?.read(), readLater(paths)]);
-      current = loadTls(withCa(text, files), current);
+      const [caText, copies] = await Promise.all([field?.read(), readLater(files)]);
+      current = loadTls(pemOf(caText, copies), current);
       hasWarned = false;
     } catch (error) {
       if (!hasWarned)
@@ -150,61 +165,59 @@ export function reloadingTls(
   });
 }
 
-/** `files` has the CA, and optionally the certificate and its key. */
-function loadTls(files: FileCopy[], previous?: LoadedTls): LoadedTls {
-  const [caFile, certFile, keyFile] = files as [FileCopy, FileCopy?, FileCopy?];
-  const ca = repairPem(caFile.path, textOf(caFile));
-  const cert = certFile && repairPem(certFile.path, textOf(certFile));
-  const key = keyFile && repairPem(keyFile.path, secretOf(keyFile));
-  const pem = [ca, cert, key];
-  if (previous?.pem.every((text, i) => text === pem[i])) return previous;
+/** `pem` has the CA, and optionally the certificate and its key. */
+function loadTls(pem: Pem[], previous?: LoadedTls): LoadedTls {
+  if (previous?.pem.every(({ text }, i) => text === pem[i]!.text)) return previous;
+  const [ca, cert, key] = pem as [Pem, Pem?, Pem?];
+  // createSecureContext ignores a damaged CA, and an empty certificate or key.
+  checkCertificate(ca);
+  if (cert) checkCertificate(cert);
+  if (key) checkKey(key);
   try {
-    new X509Certificate(ca); // createSecureContext ignores a damaged CA.
-    return { context: createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }), pem };
+    const texts = { ca: ca.text, cert: cert?.text, key: key?.text };
+    return { context: createSecureContext({ ...texts, minVersion: "TLSv1.3" }), pem };
   } catch (error) {
-    const paths = files.map(({ path }) => path).join(", ");
-    throw new Error(`cannot use ${paths} for TLS: ${messageOf(error)}`, { cause: error });
+    const sources = pem.map(({ source }) => source).join(", ");
+    throw new Error(`cannot use ${sources} for TLS: ${messageOf(error)}`, { cause: error });
   }
 }
 
-/** Restores the line breaks that secret stores drop or escape. */
-export function repairPem(path: string, text: string): string {
-  const blocks = [...text.matchAll(PEM_BLOCK)].map(([block, label, body = ""]) => {
-    if (block.includes("ENCRYPTED")) {
-      throw new Error(`${path} is encrypted: store the key without a password, with mode 0600`);
-    }
-    const lines = body.replace(/\s|\\r|\\n/g, "").replace(/.{1,64}/g, "$&\n");
-    return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
-  });
-  if (blocks.length !== text.match(/-----BEGIN /g)?.length) {
-    throw new Error(`${path} is not a complete PEM file: a BEGIN or END line is missing`);
+export function checkCertificate({ source, text }: Pem): void {
+  try {
+    new X509Certificate(text);
+  } catch {
+    throw new Error(`${source} must hold a certificate in PEM format, with its line breaks`);
   }
-  return blocks.join("");
 }
 
-function readFirst(path: string): FileCopy {
-  if (isContent(path)) {
-    throw new Error("expected a path, but got a file's content: write it to a file with mode 0600");
+function checkKey({ source, text }: Pem): void {
+  try {
+    createPrivateKey(text);
+  } catch {
+    throw new Error(
+      `${source} must hold an unencrypted private key in PEM format, with its line breaks`,
+    );
   }
-  return readNow(path);
 }
 
-/** Decodes UTF-8 or, with a byte-order mark, UTF-16. */
-function textOf({ data }: FileCopy): string {
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[Buffer.from(data).toString("hex", 0, 2)];
-  return new TextDecoder(encoding).decode(data);
+/** Checks the file's mode, and returns its text without a byte-order mark. */
+export function secretText(file: FileCopy): string {
+  checkMode(file);
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(file.data);
+  } catch {
+    throw new Error(`the file in ${file.setting} is not UTF-8; save it as UTF-8`);
+  }
 }
 
 /**
  * Rejects a file that other users can change. If they can only read it, warns once: Kubernetes and
  * Docker mount secrets with mode 0644 or 0444.
  */
-export function secretOf(file: FileCopy): string {
-  const { path, mode } = file;
-  if (isRegular(file) && mode & 0o037 && process.platform !== "win32") {
-    const fault = `${path} (mode 0${(mode & 0o777).toString(8)}): use chmod 600`;
-    if (mode & 0o022) throw new Error(`other users can change ${fault}`);
-    warnOnce("TENURE_READABLE_SECRET", `other users can read ${fault}`);
-  }
-  return textOf(file);
+function checkMode(file: FileCopy): void {
+  const { setting, mode } = file;
+  if (!isRegular(file) || !(mode & 0o037) || process.platform === "win32") return;
+  const fault = `the file in ${setting} (mode 0${(mode & 0o777).toString(8)}): use chmod 600`;
+  if (mode & 0o022) throw new Error(`other users can change ${fault}`);
+  warnOnce("TENURE_READABLE_SECRET", `other users can read ${fault}`);
 }

@@ -5,7 +5,6 @@ import { messageOf } from "../runtime/thrown.js";
 import { warnOnce } from "../runtime/warnings.js";
 import type { Field } from "./credentials.js";
 import { Refreshed } from "./refreshed.js";
-import { isSecret } from "./secrets.js";
 
 export interface Endpoint {
   text: string;
@@ -18,37 +17,26 @@ export interface Endpoint {
 
 const ENDPOINT =
   /^(?:(?:http|ws)(s)?:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d+))?((?:\/[\w.~-]+)*)\/?$/i;
+/** A label of a host name has at most 63 characters (RFC 1035). */
+const LONG_LABEL = /[^.]{64}/;
 
-export function parseEndpoints(list: string): Endpoint[] {
-  if (isSecret(list) || list.includes("@")) {
+/** `source` names the setting. An error does not quote the list, which may contain a credential. */
+export function parseEndpoints(source: string, list: string): Endpoint[] {
+  return list.split(",").map((text, index) => {
+    const endpoint = parseEndpoint(text.trim());
+    if (endpoint) return endpoint;
     throw new Error(
-      "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",
+      `entry ${index + 1} of ${source} is malformed: write HOST:PORT, or https://HOST:PORT for ` +
+        "TLS, without credentials",
     );
-  }
-  return list.split(",").map(parseEndpoint);
+  });
 }
 
-function parseEndpoint(text: string): Endpoint {
-  const [, secure, ipv6, host = ipv6, port = "7400", prefix = ""] =
-    ENDPOINT.exec(text.trim()) ?? [];
-  if (!host || Number(port) < 1 || Number(port) > 65_535 || /\/\.\.?(\/|$)/.test(prefix)) {
-    throw new Error(
-      `endpoint "${text}" is malformed: write HOST:PORT, or https://HOST:PORT for TLS`,
-    );
-  }
-  return { text: text.trim(), host, port: Number(port), prefix, usesTls: secure !== undefined };
-}
-
-export function endpointsIn(source: string, list: string): Endpoint[] {
-  try {
-    return parseEndpoints(list);
-  } catch {
-    // The original error quotes the endpoint.
-    throw new Error(
-      `${source}: "endpoints" has a malformed entry: ` +
-        "write HOST:PORT, or https://HOST:PORT for TLS",
-    );
-  }
+export function parseEndpoint(text: string): Endpoint | undefined {
+  const [, secure, ipv6, host = ipv6, port = "7400", prefix = ""] = ENDPOINT.exec(text) ?? [];
+  if (!host || LONG_LABEL.test(host) || /\/\.\.?(\/|$)/.test(prefix)) return undefined;
+  if (Number(port) < 1 || Number(port) > 65_535) return undefined;
+  return { text, host, port: Number(port), prefix, usesTls: secure !== undefined };
 }
 
 /** The source keeps its previous endpoints while the file is unusable. */
@@ -57,7 +45,7 @@ export function followEndpoints({ source, read }: Field, first: Endpoint[]): Ref
   return new Refreshed(first, async () => {
     const list = await read(); // The token's source warns of an unusable file.
     try {
-      const endpoints = endpointsIn(source, list);
+      const endpoints = parseEndpoints(source, list);
       rejectExposed(endpoints);
       if (endpoints.every(({ usesTls }) => schemes.has(usesTls))) return endpoints;
       throw new Error(`${source} turns TLS on or off: restart the program to use it`);

@@ -3,8 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { UsageError } from "../errors.js";
 import { messageOf } from "../runtime/thrown.js";
-import { parseEndpoints } from "../settings/endpoints.js";
-import { isSecret } from "../settings/secrets.js";
+import { parseEndpoint } from "../settings/endpoints.js";
 
 export const ATTACH_REMEDY =
   "run `tenure test-server --listen 0.0.0.0:7400` in a container, " +
@@ -24,8 +23,7 @@ export interface ServerHandle {
 export function attach(value: string): ServerHandle {
   const endpoint = plainEndpoint(value);
   if (!endpoint) {
-    const fault =
-      isSecret(value) || value.includes("@") ? "contains a credential" : `is "${value}"`;
+    const fault = value.includes("@") ? "contains a credential" : `is "${value}"`;
     throw new UsageError(
       `TENURE_TEST_SERVER ${fault}: give one HOST:PORT without TLS or credentials, or unset it`,
     );
@@ -48,12 +46,8 @@ export function attachError(value: string, cause: unknown): UsageError {
 }
 
 function plainEndpoint(value: string): string | undefined {
-  try {
-    const [endpoint, another] = parseEndpoints(value);
-    if (!endpoint || another || endpoint.usesTls) return undefined;
-    const { host, port, prefix } = endpoint;
-    return `${host.includes(":") ? `[${host}]` : host}:${port}${prefix}`;
-  } catch {
-    return undefined;
-  }
+  const endpoint = parseEndpoint(value);
+  if (!endpoint || endpoint.usesTls) return undefined;
+  const { host, port, prefix } = endpoint;
+  return `${host.includes(":") ? `[${host}]` : host}:${port}${prefix}`;
 }

@@ -5,7 +5,6 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { UsageError } from "../errors.js";
-import { isContent } from "../settings/secrets.js";
 import { ATTACH_REMEDY, type ServerHandle } from "./attach.js";
 
 /** The program of `tenure-server`, if the project in the working directory has that package. */
@@ -18,7 +17,6 @@ export function packagedServer(): string | undefined {
 }
 
 export async function launch(binary: string): Promise<ServerHandle> {
-  if (isContent(binary)) throw new UsageError("TENURE_BIN must be the path of a program");
   const child = spawn(binary, ["test-server"]);
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log = (log + chunk.toString()).slice(-2000)));
