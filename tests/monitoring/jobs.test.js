@@ -20,7 +20,7 @@ import {
   shows,
   shutDown,
 } from "./support/browser.js";
-import { startDevMember, startOldCluster } from "./support/cluster.js";
+import { startDevMember } from "./support/cluster.js";
 import { LAST_DUE, addJobsAtLimits, runDaily } from "./support/fleet.js";
 import { DAY_MS, dailyAt, minuteOf, runJob } from "./support/scene.js";
 import { eventually, newFolder, stopAll } from "./support/system.js";
@@ -49,7 +49,7 @@ function registerBackup(member, since) {
  * @param {string} name
  */
 function runManually(member, name, startedAt = Date.now()) {
-  return runJob(member, name, { holder: "laptop", startedAt, state: "succeeded" }, {});
+  return runJob(member, name, { holder: "laptop", startedAt, state: "succeeded" });
 }
 
 describe("jobs", () => {
@@ -128,7 +128,7 @@ describe("jobs", () => {
     assert.ok(await card(page, "Pins").isVisible(), "a refresh leaves the lease unfolded");
 
     await click(page, "Pause");
-    await shows(dialog, /0\.1\.3 ignore the pause/);
+    await shows(dialog, /No run starts until you resume/);
     await click(dialog, "Pause");
     await shows(card(page, "Job"), /Paused by \S+ on .*\d\d:\d\d/);
     assert.ok(await page.getByRole("button", { name: "Run now" }).isDisabled());
@@ -142,14 +142,12 @@ describe("jobs", () => {
     await shows(dialog.getByRole("alert"), /Not done: .*paused/);
   });
 
-  it("shows occurrences below cluster version 12, and actions after the upgrade", async () => {
-    const member = await startOldCluster(11);
+  it("offers to run a missed occurrence again", async () => {
+    const member = await startDevMember();
     await runDaily(member, "backup", ["succeeded"], LAST_DUE - DAY_MS);
     const page = await open(member, "lease?name=backup");
     const buttons = page.getByRole("main").getByRole("button");
     await shows(occurrences(page, "Outcome"), ["missed", "succeeded"]);
-    await shows(buttons, []);
-    await member.call("/v1/upgrade", {});
     await shows(buttons, ["Run now", "Pause", "Run again"]);
   });
 });

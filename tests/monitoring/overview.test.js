@@ -14,7 +14,7 @@ import {
   shows,
   shutDown,
 } from "./support/browser.js";
-import { startDevCluster, startDevMember, startOldCluster } from "./support/cluster.js";
+import { startDevCluster, startDevMember } from "./support/cluster.js";
 import { startPostgres } from "./support/postgres.js";
 import { eventually } from "./support/system.js";
 
@@ -85,21 +85,6 @@ describe("overview", () => {
     await page.route("**/v1/status/recent", (route) => route.fulfill({ json }));
     await page.goto(`${early.url}/#/cluster`);
     await shows(card(page, "Extend latency").locator(".y-axis span").first(), /^\d+ s$/);
-  });
-
-  it("works below cluster version 6, without causing rejections", async () => {
-    const old = await startOldCluster(5);
-    const page = await open(old, "");
-    await shows(card(page, "Jobs"), /need cluster version 6/);
-    await follow(page, "Jobs");
-    await shows(page.getByRole("main"), /^Jobs.*need cluster version 6/);
-    await follow(page, "Leases");
-    await follow(page, "db/primary");
-    await shows(card(page, "Queue"), /No waiters/);
-    assert.ok(!(await old.status()).members[0].report?.rejections.version);
-    await old.call("/v1/upgrade", {});
-    await follow(page, "Jobs");
-    await shows(card(page, "Last runs"), /No job has reported/);
   });
 
   it("shows servers on PostgreSQL with their long ids and tokens, and no disk", async (test) => {

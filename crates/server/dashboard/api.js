@@ -3,8 +3,6 @@
 
 /** Longer than a call's default deadline of 5 s, so that the member's own error arrives first. */
 const TIMEOUT_MS = 7000;
-/** A leader of an earlier release refuses a new call each time, and each refusal counts as a rejection. */
-const UNSUPPORTED_RETRY_MS = 60_000;
 
 /** @typedef {Record<string, string | number | boolean | undefined>} Fields */
 
@@ -48,10 +46,6 @@ function unreachable() {
 export class Api {
   #base;
   #headers;
-  /** @type {Map<string, number>} When each path was last refused as unsupported. */
-  #unsupported = new Map();
-  /** It is never lowered, so it is read again only while it is too low. */
-  #clusterVersion = 0;
   /** The shortest time that a read has taken. It estimates the network's round trip. */
   roundTripMs = Infinity;
 
@@ -78,16 +72,6 @@ export class Api {
   }
 
   /**
-   * Whether the cluster has this version. Trying a new call instead would count as a rejection.
-   * @param {number} version
-   */
-  async hasVersion(version) {
-    if (this.#clusterVersion < version)
-      this.#clusterVersion = (await this.get("v1/hello")).cluster_version;
-    return this.#clusterVersion >= version;
-  }
-
-  /**
    * Like `get`, but falls back to the member's own state if it has no quorum.
    * @template T
    * @param {string} path
@@ -111,13 +95,10 @@ export class Api {
    * @returns {Promise<T | undefined>}
    */
   async getOptional(path, query) {
-    const refusedAt = this.#unsupported.get(path) ?? -Infinity;
-    if (performance.now() - refusedAt < UNSUPPORTED_RETRY_MS) return undefined;
     try {
       return await this.get(path, query);
     } catch (error) {
       if (hasCode(error, "unauthenticated", "unreachable")) throw error;
-      if (hasCode(error, "not_found", "version")) this.#unsupported.set(path, performance.now());
       return undefined;
     }
   }

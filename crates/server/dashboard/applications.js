@@ -141,7 +141,7 @@ export function leaseProblems(activity, name) {
 
 /** @param {Activity} activity */
 export function silentBanner({ silent_members: silent }) {
-  const text = `These members are silent or too old, so their figures are missing: ${silent.join(", ")}.`;
+  const text = `These members are silent, so their figures are missing: ${silent.join(", ")}.`;
   return silent.length > 0 && banner("warning", text);
 }
 

@@ -111,13 +111,12 @@ export function highlights(api, status) {
       return attention.draw(undefined, undefined, activity);
     }
     const page = await runs.readAllJobs(api);
-    const needsUpgrade = !page && !(await runs.keepsReports(api));
     const contention = await readQueues(api, { namespace: "", prefix: "" });
     if (signal.aborted) return;
     attention.draw(contention, page, activity);
     render(waits, ...queueList(contention, "contended"));
     render(leaders, ...queueList(contention, "leaders"));
-    render(jobs, ...(needsUpgrade ? [runs.upgradeNote()] : jobList(page)));
+    render(jobs, ...jobList(page));
   }
 
   /** @param {AbortSignal} signal */

@@ -4,8 +4,6 @@
 import { html } from "./dom.js";
 import { checkbox } from "./widgets.js";
 
-export const JOB_ACTIONS_VERSION = 12;
-
 /**
  * @param {string} [key] A failed or missed occurrence. Without it, the member chooses a new key.
  * @returns {Action}
@@ -35,7 +33,6 @@ export function pause() {
     content: [
       html("p", {}, "No run starts until you resume the job, and a waiting request is withdrawn."),
       html("p", {}, "A run that has started continues. A retry that waits is dropped."),
-      html("p", {}, "Runners of 0.1.3 ignore the pause if they are queued or started by cron."),
     ],
     path: "v1/jobs/pause",
     fields: () => ({ paused: true }),

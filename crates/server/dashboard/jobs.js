@@ -67,7 +67,6 @@ export function jobsView({ api, identity, restart }, parameters) {
 
   /** @param {AbortSignal} signal */
   async function refresh(signal) {
-    if (!(await runs.keepsReports(api))) return render(results, runs.upgradeNote());
     const range = { after: pages.at(-1), limit: PAGE_JOBS, attempts: RECENT_OCCURRENCES };
     /** @type {JobPage} */
     const page = await api.get("v1/jobs/records", { namespace, prefix, ...range });

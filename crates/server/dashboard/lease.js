@@ -10,12 +10,10 @@ import { ACTIVITY_REST_MS, leaseProblems, problemsCard } from "./applications.js
 import { html, render } from "./dom.js";
 import { dateAndTime, duration } from "./format.js";
 import { endSummary, historyTable } from "./history.js";
-import { JOB_ACTIONS_VERSION } from "./job-actions.js";
 import { jobButtons, jobCards } from "./job.js";
 import { poolSummary, readPool, slotsCard } from "./pool.js";
 import { queueCard } from "./queues.js";
 import { holderLink } from "./route.js";
-import { readJobs } from "./runs.js";
 import { sharesCard } from "./shards.js";
 import { staleWarning, stateBadges, timeLeft } from "./state.js";
 import { table } from "./table.js";
@@ -36,7 +34,7 @@ const HISTORY_ENDS = 100;
 const ADMIN_ROLES = ["operator", "app-admin"];
 
 /**
- * A grant from below cluster version 3 has no start time. The leader may know a lower bound.
+ * A grant from migrated data may have no start time. The leader may know a lower bound.
  * @param {Held} held
  * @param {Queue["grant"]} estimate
  */
@@ -205,11 +203,10 @@ export function leaseView(context, key) {
       : await Promise.all([
           api.getOptional("v1/queue", { ...key }),
           api.getOptional("v1/history", { ...key, limit: HISTORY_ENDS }),
-          readJobs(api, { ...key }),
+          api.getOptional("v1/jobs/records", { ...key }),
         ]);
     const pool = await readPool(context, lease, queue);
     const job = reports?.jobs[0];
-    const mayActOnJob = mayAct && job !== undefined && (await api.hasVersion(JOB_ACTIONS_VERSION));
     if (signal.aborted) return;
 
     const { held, cooldown, last_end } = lease;
@@ -231,8 +228,8 @@ export function leaseView(context, key) {
     ];
     if (job) {
       const folded = foldedLease(lease, actions, cards, details.querySelector("details")?.open);
-      cards = [...jobCards(job, reports.now_ms, mayActOnJob && offer), folded];
-      actions = jobButtons(job, mayActOnJob && offer);
+      cards = [...jobCards(job, reports.now_ms, mayAct && offer), folded];
+      actions = jobButtons(job, mayAct && offer);
     }
     render(buttons, ...actions);
     render(

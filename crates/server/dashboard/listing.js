@@ -13,7 +13,6 @@ export const PAGE_ROWS = 50;
 /** The largest limit that the API accepts. A search may return fewer rows. */
 const BATCH_ROWS = 1000;
 const SMALL_FOLDER_LEASES = 5;
-const STANDBYS_VERSION = 10;
 
 /** @type {Record<string, (lease: Partial<Lease>) => string | number | bigint>} */
 const SORT_KEYS = {
@@ -119,8 +118,7 @@ export async function readPage(api, filter, { after, offset }) {
 export async function readQueues(api, { namespace, prefix }) {
   // The queue of the slots in `gpu/` has the name `gpu`.
   const start = prefix.replace(/\/\d*$/, "");
-  const standbys = await api.hasVersion(STANDBYS_VERSION);
-  const query = { namespace, prefix: start, standbys, limit: BATCH_ROWS };
+  const query = { namespace, prefix: start, standbys: true, limit: BATCH_ROWS };
   /** @type {Contention | undefined} */
   const contention = await api.getOptional("v1/queues", query);
   if (!contention?.queues.some(({ name }) => name.includes(MARKER_INFIX))) return contention;

@@ -19,7 +19,7 @@ export function occupancy({ held, slots }) {
 
 /**
  * The pool that has the lease's name, if there is one. The leader does not report a pool without
- * waiters whose slot 0 is free, and an earlier release reports none. The list then finds the slots.
+ * waiters whose slot 0 is free. The list then finds the slots.
  * @param {Context} context
  * @param {Lease} lease
  * @param {Queue | undefined} queue

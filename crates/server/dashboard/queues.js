@@ -11,7 +11,7 @@ import { table } from "./table.js";
 import { NO_ANSWER, badge, card, note, userText } from "./widgets.js";
 
 export const NO_QUEUES =
-  "The waiters are unknown: the cluster has no leader, or its leader runs an earlier release.";
+  "The waiters are unknown: the cluster has no leader, or its leader did not respond.";
 /** A shorter wait is the ordinary use of a lock or pool. */
 const LONG_WAIT_MS = 30_000;
 
@@ -29,7 +29,7 @@ export const QUEUE_LISTS = {
   leaders: {
     title: "Leaders",
     noun: "election",
-    empty: "No leader has a standby. The standbys of old clients are listed as waiters.",
+    empty: "No leader has a standby.",
     includes: ({ standbys, marker }) => Boolean(standbys) && !marker,
   },
 };
@@ -59,7 +59,7 @@ export function waiterBadges(queues) {
 }
 
 /**
- * A leader of an earlier release does not report the time.
+ * Returns `undefined` if the leader cannot tell.
  * @param {Waiter} waiter
  */
 export function waitingTime({ waited_ms, exact }) {

@@ -1,15 +1,14 @@
 // Reads and shows the runs that clients have reported for their jobs. A run's start is on its
 // client's wall clock.
 
-/** @import { Api, Fields } from "./api.js" */
+/** @import { Api } from "./api.js" */
 /** @import { Attempt, Job, JobPage, Occurrence } from "./types.js" */
 /** @import { Column } from "./table.js" */
 /** @import { Tone } from "./widgets.js" */
 import { html } from "./dom.js";
 import { count, duration } from "./format.js";
-import { badge, note, userText } from "./widgets.js";
+import { badge, userText } from "./widgets.js";
 
-const JOBS_VERSION = 6;
 /** The member searches a calendar for each job, so a larger batch could miss its deadline. */
 const BATCH_JOBS = 200;
 /** A list of 10,000 jobs is reused for 100 s. */
@@ -32,26 +31,6 @@ const STATES = {
 /** @type {WeakMap<Api, {all: JobPage, expires: number}>} */
 const jobCache = new WeakMap();
 
-/** @param {Api} api */
-export function keepsReports(api) {
-  return api.hasVersion(JOBS_VERSION);
-}
-
-export function upgradeNote() {
-  const command = html("code", {}, "tenure members upgrade");
-  return note(`Reports of jobs need cluster version ${JOBS_VERSION}: run `, command, ".");
-}
-
-/**
- * Returns `undefined` if the reports are not available.
- * @param {Api} api
- * @param {Fields} query
- * @returns {Promise<JobPage | undefined>}
- */
-export async function readJobs(api, query) {
-  return (await keepsReports(api)) ? api.getOptional("v1/jobs/records", query) : undefined;
-}
-
 /**
  * Every job with its last run, because the API cannot select the overdue ones.
  * @param {Api} api
@@ -62,7 +41,9 @@ export async function readAllJobs(api) {
   /** @type {JobPage} */
   let all = { jobs: [], now_ms: 0 };
   do {
-    const page = await readJobs(api, { after: all.next, limit: BATCH_JOBS, attempts: 1 });
+    const range = { after: all.next, limit: BATCH_JOBS, attempts: 1 };
+    /** @type {JobPage | undefined} */
+    const page = await api.getOptional("v1/jobs/records", range);
     if (!page) return undefined;
     all = { ...page, jobs: all.jobs.concat(page.jobs) };
   } while (all.next);

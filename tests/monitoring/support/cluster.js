@@ -232,18 +232,6 @@ export async function startEtcdMember() {
   return (await new Member(port, newFolder(), ["--dev"]).withEtcdPort()).start();
 }
 
-/**
- * Starts a lone member from the data that an earlier format version wrote. It keeps that cluster version.
- * @param {number} version
- */
-export async function startOldCluster(version) {
-  const [[port], folder] = [await freePorts(1), newFolder()];
-  await run("tar", ["-xf", `tests/released/data/${version}/single.tar.gz`, "-C", folder]);
-  const member = new Member(port, folder, ["--config", "tenure.toml"]);
-  member.token = readFileSync(join(folder, "admin.token"), "utf8").trim();
-  return member.start();
-}
-
 /** @param {number} size */
 async function addresses(size) {
   const ports = await freePorts(2 * size);

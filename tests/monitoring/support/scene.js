@@ -39,14 +39,12 @@ export function dailyAt(time) {
  * @param {string} name
  * @param {{holder: string, startedAt: number, state: string, namespace?: string, daily?: boolean}} run
  *   A `daily` job reports a schedule, with the time of day of `startedAt`.
- * @param {{reason?: string, max_time_ms?: number, attempts?: number}} [details] Without them, the
- *   reports are those of a client before cluster version 12.
+ * @param {{reason?: string, max_time_ms?: number, attempts?: number}} [details]
  */
 export async function runJob(member, name, run, details) {
   const { holder, startedAt, state, namespace, daily } = run;
   /** @param {object} report */
   function send(report) {
-    if (!details) return member.call("/v1/report", report);
     return member.call("/v1/jobs/report", { report, ...details });
   }
   const occurrence = daily ? minuteOf(startedAt) : dayOf(startedAt);
