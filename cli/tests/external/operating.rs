@@ -15,11 +15,9 @@ fn readiness_script(port: u16) -> String {
     script.replace("b.example:7400", &format!("localhost:{port}")).replace("/etc/tenure", "tenure")
 }
 
-/// The same step with the credentials that docs/reference/earlier-releases.md adds.
+/// The same step with an operator's certificate.
 fn authenticated(script: &str) -> String {
-    let page = include_str!("../../../docs/reference/earlier-releases.md");
-    let flags = page.split('`').find(|code| code.starts_with("--cert ")).expect("the flags exist");
-    format!(". ./tenure/operator.env; {} {flags}", script.trim_end())
+    format!(r#". ./tenure/operator.env; {} --cert "$TENURE_CERT" --key "$TENURE_KEY""#, script.trim_end())
 }
 
 /// Runs a script in `folder`. The exit code is 124 if the script does not end.
@@ -29,7 +27,7 @@ fn run(script: &str, folder: &Path) -> Output {
     command.output().expect("it runs")
 }
 
-/// The first release rejects `/readyz` without a credential. This one omits the details.
+/// Without a credential, `/readyz` omits the details.
 #[test]
 fn wait_for_readiness_authenticates_and_gives_up() {
     let (parent, closed) = (TempDir::new().expect("a temporary folder"), Port::reserve());

@@ -366,7 +366,7 @@ export interface components {
             /**
              * Format: int64
              * @description Milliseconds since it was granted, on the lease clock. It can be absent after an upgrade:
-             *     see docs/reference/earlier-releases.md.
+             *     see docs/reference/upgrade.md.
              */
             held_for_ms?: number;
             /** @description The holder. */

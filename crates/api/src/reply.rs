@@ -139,7 +139,7 @@ pub struct Held {
     /// Its ttl in milliseconds.
     pub ttl_ms: u64,
     /// Milliseconds since it was granted, on the lease clock. It can be absent after an upgrade:
-    /// see docs/reference/earlier-releases.md.
+    /// see docs/reference/upgrade.md.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_for_ms: Option<u64>,
     /// How long until its deadline, in milliseconds, as far as the member that answers knows.
