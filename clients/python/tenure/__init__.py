@@ -24,11 +24,9 @@ Each part imports only those below it, and each folder's `__init__.py` lists its
     outcome, results       the exceptions, and the results of reads
     belief                 until when the program may act as the holder (pure)
     runtime                clocks, threads, signals and forks
-
-`compat` keeps the module names of earlier releases importable.
 """
 
-from . import compat, sync
+from . import sync
 from . import tls as tls
 from .belief import Lost
 from .configuration.naming import lease_name
@@ -70,8 +68,6 @@ from .service import Service
 from .session import Session, connect
 from .session import open as open
 from .watch import Event, Watcher
-
-compat.install_aliases()
 
 # Without `open`, so that `import *` does not hide the built-in function.
 __all__ = [

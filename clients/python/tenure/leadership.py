@@ -1,6 +1,6 @@
 """The health of an election's candidate."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
@@ -12,6 +12,5 @@ class Health:
     leading: bool
     #: The state in words, for people.
     reason: str
-    #: Whether the session has a connection to a member. `==` ignores it, because released programs
-    #: may compare with a value of three fields.
-    connected: bool = field(default=False, compare=False)
+    #: Whether the session has a connection to a member.
+    connected: bool = False

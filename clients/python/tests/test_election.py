@@ -95,10 +95,10 @@ class Elections(SessionTest):
 
     async def test_stuck_work_blocks_the_next_term_and_is_unhealthy(self) -> None:
         election, work, _, guard = await self.lead()
-        self.assertEqual(election.health(), tenure.Health(True, True, "leading"))
+        self.assertEqual(election.health(), tenure.Health(True, True, "leading", True))
         await self.revoke(guard)
         await work.cancellation()
-        self.assertEqual(election.health(), tenure.Health(True, False, "not leading"))
+        self.assertEqual(election.health(), tenure.Health(True, False, "not leading", True))
         later = self.session.clock.now() + TTL * 10**9
         with mock.patch.object(self.session.clock, "now", return_value=later):
             self.assertFalse(election.health().healthy)
@@ -194,7 +194,7 @@ class Elections(SessionTest):
             with mock.patch.object(self.session.clock, "now", return_value=later):
                 return election.health()
 
-        self.assertEqual(await election.lead(work), tenure.Health(True, False, "not leading"))
+        self.assertEqual(await election.lead(work), tenure.Health(True, False, "not leading", True))
 
     async def test_stop_ends_a_campaign_and_later_calls(self) -> None:
         await self.other.hold(self.name)
