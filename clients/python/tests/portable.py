@@ -1,11 +1,10 @@
 """portable.py ENDPOINT: holds a lease, forks and sleeps, without the calls that macOS lacks."""
 
-import os
 import select
 import sys
 import time
 
-for module, name in ((time, "CLOCK_BOOTTIME"), (os, "memfd_create"), (select, "epoll")):
+for module, name in ((time, "CLOCK_BOOTTIME"), (select, "epoll")):
     vars(module).pop(name, None)
 
 

@@ -87,9 +87,9 @@ def test_unusable_value_is_reported(
     closed = rig.reserve_address(stack)
     for value, message in {
         f"http://{closed}": f"is 'http://{closed}', but",
-        f"https://{closed}": f"is 'https://{closed}': give",
-        f"{closed},{closed}": f"is '{closed},{closed}': give",
-        f"me:secret@{closed}": "contains a credential: give",
+        f"https://{closed}": "must be one",
+        f"{closed},{closed}": "must be one",
+        f"me:secret@{closed}": "must be one HOST:PORT without TLS or credentials, or unset$",
     }.items():
         monkeypatch.setenv("TENURE_TEST_SERVER", value)
         with pytest.raises((ValueError, ConnectionError), match=f"TENURE_TEST_SERVER {message}"):

@@ -7,6 +7,7 @@ import pytest
 
 from tenure.configuration import access, settings
 from tenure.configuration.endpoints import FileEndpoints
+from tenure.configuration.files import File
 
 TOKEN = "tenure-token-abc"
 
@@ -23,7 +24,7 @@ def test_unsafe_endpoints_are_rejected(tmp_path: Path, first: str, second: str) 
     path = tmp_path / "access.json"
     path.touch(0o600)
     path.write_text(json.dumps({"endpoints": [second], "token": TOKEN}))
-    earlier = access.AccessFile(str(path), [first], None, None, TOKEN)
+    earlier = access.AccessFile(File(str(path), access.VARIABLE), [first], None, None, TOKEN)
     endpoints = settings.following_file([first], TOKEN, earlier)
     assert isinstance(endpoints, FileEndpoints)
     with pytest.raises(ValueError, match="TLS"):

@@ -1,5 +1,6 @@
 """Certificates, keys and tokens as editors and secret stores save them."""
 
+import functools
 import os
 import pathlib
 import tempfile
@@ -7,7 +8,7 @@ import unittest
 from collections.abc import Callable
 from unittest import mock
 
-from rig import run_tenure
+from rig import run, run_tenure
 
 import tenure
 
@@ -40,59 +41,55 @@ class Files(unittest.TestCase):
             paths[name] = str(file)
         return paths
 
-    def test_any_usual_spelling_of_pem_is_read(self) -> None:
-        spellings: dict[str, Callable[[str], bytes]] = {
-            "byte-order mark": lambda text: b"\xef\xbb\xbf" + text.encode(),
-            "utf-16": lambda text: text.encode("utf-16"),
-            "crlf": lambda text: text.replace("\n", "\r\n").encode(),
-            "one line": lambda text: text.replace("\n", "").encode(),
-            "spaces": lambda text: text.replace("\n", " ").encode(),
-            "escaped breaks": lambda text: text.replace("\n", "\\n").encode(),
-        }
-        for spelling, spell in spellings.items():
-            with self.subTest(spelling):
-                files = {name: spell(path.read_text()) for name, path in self.files.items()}
-                tls = tenure.tls.context(**self.saved(**files))
-                self.assertEqual(tls.cert_store_stats()["x509_ca"], 1)
-
     def test_every_ca_of_a_file_is_read(self) -> None:
         both = self.files["ca"].read_text() + (self.folder / "made/ca/peer.crt").read_text()
         tls = tenure.tls.context(ca=self.saved(ca=b"\xef\xbb\xbf" + both.encode())["ca"])
         self.assertEqual(tls.cert_store_stats()["x509_ca"], 2)
 
-    def test_damaged_key_is_refused_with_the_cause_and_not_quoted(self) -> None:
+    def expect_error(self, words: str, secret: str, call: Callable[[], object]) -> None:
+        """An error tracker also records the exceptions that a traceback hides."""
+        with self.assertRaisesRegex(ValueError, words) as caught:
+            call()
+        seen: BaseException | None = caught.exception
+        while seen is not None:
+            self.assertNotIn(secret, f"{seen} {seen!r} {vars(seen)}")
+            seen = seen.__cause__ or seen.__context__
+
+    def test_damaged_key_is_refused_and_not_quoted(self) -> None:
         key = self.files["key"].read_text()
         secret = key.split("\n")[1]
-        for cause, damaged in (
-            ("is cut off", key[: len(key) // 2].encode()),
-            ("is damaged", key.replace(secret[:3], "", 1).encode()),
-            ("has no PEM block", secret.encode()),
-            ("is not a text file", b"\xff" + key.encode()),
-        ):
-            with self.assertRaisesRegex(ValueError, cause) as caught:
-                tenure.tls.context(**self.saved(key=damaged))
-            seen: BaseException | None = caught.exception
-            while seen is not None:
-                self.assertNotIn(secret[8:24], f"{seen!r} {vars(seen)}")
-                self.assertNotIsInstance(seen, UnicodeDecodeError)
-                seen = seen.__cause__ or seen.__context__
+        for damaged in (key[: len(key) // 2], key.replace(secret[:3], "", 1), secret):
+            call = functools.partial(tenure.tls.context, **self.saved(key=damaged.encode()))
+            self.expect_error("`key`.*PEM key", secret[8:24], call)
+
+    def test_encrypted_key_is_refused_without_a_prompt(self) -> None:
+        key = run("openssl", "pkey", "-in", self.files["key"], "-aes256", "-passout", "pass:word")
+        call = functools.partial(tenure.tls.context, **self.saved(key=key.encode()))
+        self.expect_error("`key` is locked with a password", self.folder.name, call)
+
+    def test_error_names_the_argument_and_not_its_value(self) -> None:
+        for argument in self.files:
+            call = functools.partial(tenure.tls.context, **self.saved() | {argument: "s3cret"})
+            self.expect_error(f"`{argument}` must be a file's path.*No such file", "s3cret", call)
+        self.expect_error("`token`", "s3cret", lambda: tenure.open(token="s3cret word"))
+        self.expect_error("endpoint", "s3cret", lambda: tenure.open('{"token": "s3cret"}'))
+
+    def test_unreadable_token_file_is_not_quoted(self) -> None:
+        (self.folder / "s3cret").mkdir(0o700)
+        for path, cause in {
+            str(self.folder / "s3cret"): "Is a directory",
+            self.saved(token=b"s3cret\xff")["token"]: "not UTF-8",
+        }.items():
+            with mock.patch.dict(os.environ, TENURE_TOKEN_FILE=path):
+                self.expect_error(f"TENURE_TOKEN_FILE.*{cause}", "s3cret", tenure.open)
 
     def test_warning_says_what_others_can_do_with_a_key(self) -> None:
         paths = self.saved(key=self.files["key"].read_bytes())
         for mode, verb in ((0o644, "read"), (0o620, "change"), (0o666, "change")):
             os.chmod(paths["key"], mode)
-            with (
-                mock.patch("tenure.configuration.pem._reported", set()),
-                self.assertLogs("tenure") as logs,
-            ):
+            with self.assertLogs("tenure") as logs:
                 tenure.tls.context(**paths)
-            self.assertIn(f"other users can {verb} ", logs.output[0])
-
-    def test_token_is_read_from_any_text_file(self) -> None:
-        for data in (f"\ufeff{TOKEN}\r\n".encode(), f"{TOKEN}\n".encode("utf-16"), TOKEN.encode()):
-            named = {"TENURE_TOKEN_FILE": self.saved(token=data)["token"]}
-            with mock.patch.dict(os.environ, named, clear=True):
-                self.assertEqual(tenure.configuration.tls.token(), TOKEN)
+            self.assertIn(f"other users can {verb} the file in the argument `key`", logs.output[0])
 
     def test_credential_variable_takes_precedence(self) -> None:
         for variables, found in (
@@ -104,7 +101,7 @@ class Files(unittest.TestCase):
         ):
             with mock.patch.dict(os.environ, variables, clear=True):
                 self.assertEqual(tenure.configuration.tls.token(), found)
-        with mock.patch.dict(os.environ, {"TENURE_CREDENTIAL": "secret"}, clear=True):
+        with mock.patch.dict(os.environ, {"TENURE_CREDENTIAL": "secret word"}, clear=True):
             with self.assertRaisesRegex(ValueError, "TENURE_CREDENTIAL") as caught:
                 tenure.configuration.tls.token()
             self.assertNotIn("secret", str(caught.exception))

@@ -63,15 +63,10 @@ class Install(ServerTest):
 class Portability(unittest.TestCase):
     def test_clock_tls_and_fork_work_without_linux_calls(self) -> None:
         server = Server(self.enterContext(contextlib.ExitStack()), secured=True)
-        damaged = server.folder / "one-line.key"
-        damaged.write_text(
-            pathlib.Path(server.path("operator/admin.key")).read_text().replace("\n", " ")
-        )
-        damaged.chmod(0o600)
         said = run(
             *(sys.executable, "-Wignore", HERE / "portable.py", f"https://{server.address}"),
             TENURE_CA=server.path("ca/client.crt"),
             TENURE_CERT=server.path("operator/admin.crt"),
-            TENURE_KEY=str(damaged),
+            TENURE_KEY=server.path("operator/admin.key"),
         )
         self.assertEqual(without_loss(said), "False h\n")

@@ -61,7 +61,7 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
         async with connected as session:
             self.assertEqual(await session.count(), 0)
         with self.assertRaisesRegex(ValueError, "tenure token create"):
-            tenure.connect(self.endpoint, tls=tls, token="41")
+            tenure.connect(self.endpoint, tls=tls, token="Bearer 41")
 
     async def test_unit_may_not_claim_the_lease_of_another_application(self) -> None:
         environment = {f"TENURE_{name.upper()}": path for name, path in self.files.items()}
@@ -151,11 +151,11 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
 
 
 class Files(unittest.TestCase):
-    def test_errors_name_the_missing_or_invalid_file(self) -> None:
+    def test_errors_name_the_missing_or_invalid_setting(self) -> None:
         with mock.patch.dict(os.environ, clear=True):
             for words, files in [
                 ("needs the cluster's CA.*TENURE_CA", {}),
-                ("'/none'.*cannot be used", {"ca": "/none"}),
+                ("`ca` must be a file's path", {"ca": "/none"}),
                 ("goes with its key", {"ca": "/none", "cert": "/none"}),
             ]:
                 with self.assertRaisesRegex(ValueError, words):

@@ -4,7 +4,8 @@ settings     the arguments of `connect`; `namespace` and `holder` choose those d
 arguments    checks the arguments of calls; `spelling` normalizes names
 naming       makes a lease's name from any text
 access       the file in TENURE_ACCESS_FILE; `endpoints` follows its addresses
-tls, pem     certificates, bearer tokens and their files; `tickets` resumes TLS sessions
+tls          certificates and bearer tokens; `tickets` resumes TLS sessions
+files        reads their files; `bearer` checks the form of a token
 credentials  follows the changes of those files
 mistakes     warnings about settings
 kit          redirects sessions to the servers of `tenure.testing`

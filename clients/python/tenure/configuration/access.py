@@ -1,15 +1,17 @@
 """The file in TENURE_ACCESS_FILE: endpoints, a CA, a namespace and a token, as one JSON object.
 
-Every other setting overrides it. No error about an invalid file quotes its content.
+Every other setting overrides it. No error about an invalid file quotes its content or its path.
 """
 
 import contextlib
 import json
 import os
+import ssl
 from dataclasses import dataclass
-from pathlib import Path
 
-from . import namespace, pem
+from ..runtime import parking
+from . import bearer, namespace
+from .files import File
 
 VARIABLE = "TENURE_ACCESS_FILE"
 
@@ -18,8 +20,8 @@ VARIABLE = "TENURE_ACCESS_FILE"
 class AccessFile:
     """The result of one read. The endpoints and the CA are parsed where they are used."""
 
-    #: Absolute, because the program may change its working directory.
-    path: str
+    #: Its path is absolute, because the program may change its working directory.
+    file: File
     #: Not empty.
     endpoints: list[str]
     #: PEM text.
@@ -29,17 +31,22 @@ class AccessFile:
 
     def read_again(self) -> AccessFile:
         """The current content. Raises ValueError if it is invalid or has another namespace."""
-        if Path(self.path).is_fifo():  # A pipe has its content only once.
+        if self.file.is_pipe():
             return self
-        current = _read(self.path)
+        current = _read(self.file)
         if current.namespace != self.namespace:
-            raise ValueError(f"{self.path!r} has another namespace: restart the program to use it")
+            raise ValueError(f"{VARIABLE} has another namespace: restart the program to use it")
         if current.ca and current.ca != self.ca:
-            try:
-                pem.repair(current.ca, self.path)
-            except ValueError:  # The error can quote a PEM label.
-                raise ValueError(f'{VARIABLE} {self.path!r}: "ca" is not valid PEM') from None
+            with parking.busy():
+                current.load_ca(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
         return current
+
+    def load_ca(self, context: ssl.SSLContext) -> None:
+        """Makes the context trust the file's CA. Raises ValueError if that is invalid."""
+        try:
+            context.load_verify_locations(cadata=(self.ca or "").removeprefix("\ufeff"))
+        except (ssl.SSLError, TypeError, ValueError) as error:
+            raise ValueError(f'the file in {VARIABLE}: "ca" must hold PEM certificates') from error
 
     def default_namespace(self) -> str | None:
         """The file's namespace. Raises ValueError if TENURE_NAMESPACE differs from it."""
@@ -47,7 +54,7 @@ class AccessFile:
             return self.namespace
         if (other := namespace.from_environment()) != self.namespace:
             raise ValueError(
-                f"{namespace.VARIABLE} is {other!r}, but {VARIABLE} {self.path!r} has the "
+                f"{namespace.VARIABLE} is {other!r}, but {VARIABLE} has the "
                 f"namespace {self.namespace!r}: unset one of the variables"
             )
         return self.namespace
@@ -58,13 +65,12 @@ def from_environment() -> AccessFile | None:
     path = os.environ.get(VARIABLE)
     if not path:
         return None
-    pem.require_path(path, VARIABLE)
-    return _read(os.path.abspath(path))
+    return _read(File(os.path.abspath(path), VARIABLE))
 
 
-def _read(path: str) -> AccessFile:
-    where = f"{VARIABLE} {path!r}"
-    text = pem.read_secret(path, where)
+def _read(file: File) -> AccessFile:
+    where = f"the file in {VARIABLE}"
+    text = file.read_secret()
     fields = None
     with contextlib.suppress(ValueError, RecursionError):  # A JSONDecodeError contains the file.
         fields = json.loads(text)
@@ -79,5 +85,5 @@ def _read(path: str) -> AccessFile:
     name = fields.get("namespace")
     if name is not None and not namespace.is_name(name, namespace.BYTES_MAX):
         raise ValueError(f'{where}: "namespace" is not a valid name')
-    token = pem.checked_token(fields.get("token") or "", f'{where}: "token"')
-    return AccessFile(path, endpoints, fields.get("ca"), name, token)
+    token = bearer.checked_token(fields.get("token") or "", f'{where}: "token"')
+    return AccessFile(file, endpoints, fields.get("ca"), name, token)

@@ -31,8 +31,10 @@ def endpoint(text: str) -> str:
         or any(letter in host for letter in "/@ ?#")
         or (":" in host and not host.startswith("["))
     ):
+        # The text is left out, because it may be a misplaced secret.
         raise ValueError(
-            f"{text!r} is not an endpoint: write HOST:PORT, such as localhost:{PORT_DEFAULT}, or https://HOST:PORT"
+            f"an endpoint is malformed: write HOST:PORT, such as localhost:{PORT_DEFAULT}, or "
+            "https://HOST:PORT"
         )
     return f"{'https://' if secured else ''}{host}:{port}{slash}{path}"
 

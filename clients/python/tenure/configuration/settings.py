@@ -1,15 +1,13 @@
 """The arguments of `connect` and `open`, completed from the environment."""
 
-import contextlib
 import functools
 import logging
 import os
 import time
 from collections.abc import Sequence
-from pathlib import Path
 from ssl import SSLContext
 
-from . import access, pem, tls
+from . import access, bearer, tls
 from .access import AccessFile
 from .endpoints import PORT_DEFAULT, FileEndpoints, endpoint
 from .mistakes import warn_once
@@ -37,14 +35,7 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
     found: list[str] = []
     for text in texts:
         if not isinstance(text, str):
-            raise TypeError(f"an endpoint must be a string, not {text!r}: {_FORM}")
-        if pem.has_token(text):
-            raise ValueError(f"an endpoint contains a token: put the token in {tls.CREDENTIAL}")
-        if pem.is_content(text):
-            raise ValueError(
-                "an endpoint looks like the content of a file: write HOST:PORT, or put the path "
-                f"of an access file in {access.VARIABLE}"
-            )
+            raise TypeError(f"an endpoint must be a string, not {type(text).__name__}: {_FORM}")
         found += map(endpoint, text.split(","))
     if not found:
         raise ValueError(f"the list needs at least one endpoint: {_FORM}")
@@ -52,12 +43,10 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
 
 
 def _endpoints_in(file: AccessFile) -> list[str]:
-    with contextlib.suppress(ValueError):  # The error quotes the endpoint.
+    try:
         return endpoints_of(file.endpoints)
-    raise ValueError(
-        f'{access.VARIABLE} {file.path!r}: "endpoints" has a malformed entry: '
-        "write HOST:PORT, or https://HOST:PORT for TLS"
-    )
+    except ValueError as error:
+        raise ValueError(f'the file in {access.VARIABLE}: "endpoints": {error}') from None
 
 
 def reject_unused_certificates(endpoints: list[str], context: SSLContext | None) -> None:
@@ -80,7 +69,7 @@ def credentials_for(
     if token is None and file and not tls.has_certificate(context):
         token = tls.access_token(file)
     _reject_exposed_token(endpoints, token)
-    if token and (not isinstance(token, tls.FileToken) or Path(token.path).is_fifo()):
+    if token and (not isinstance(token, tls.FileToken) or token.file.is_pipe()):
         _warn_of_expiry(token)
     return context, token
 
@@ -95,7 +84,9 @@ def following_file(endpoints: list[str], token: str | None, file: AccessFile | N
         _reject_exposed_token(found, token)
         # New endpoints must neither drop TLS, nor use it without the cluster's CA.
         if not set(map(_has_tls, found)) <= set(map(_has_tls, endpoints)):
-            raise ValueError(f"{file.path!r} changes the use of TLS: restart the program for that")
+            raise ValueError(
+                f"{access.VARIABLE} changes the use of TLS: restart the program for that"
+            )
         return found
 
     def read_or_warn() -> list[str]:
@@ -121,7 +112,7 @@ def _reject_exposed_token(endpoints: list[str], token: str | None) -> None:
 
 @functools.lru_cache(maxsize=16)
 def _warn_of_expiry(token: str) -> None:
-    if (expiry := pem.jwt_expiry(token)) is not None:
+    if (expiry := bearer.jwt_expiry(token)) is not None:
         left = expiry - time.time()
         _log.warning(
             "the credential is a JWT that %s, and the client cannot replace it, so its leases end "

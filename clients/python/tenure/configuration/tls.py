@@ -1,17 +1,16 @@
 """Certificates for https endpoints, and the client's credential."""
 
 import _ssl
-import contextlib
 import ipaddress
 import logging
 import os
 import ssl
-from pathlib import Path
 
 from ..runtime import parking
 from ..runtime.refresh import Refreshed
-from . import access, pem
+from . import access, bearer
 from .access import AccessFile
+from .files import File
 from .mistakes import warn_once
 from .tickets import ResumingContext
 
@@ -32,12 +31,12 @@ def context(
     the CA in TENURE_ACCESS_FILE. ValueError if a file is missing or unusable. A session checks the
     files before each connection, and uses them if they have changed. Connections with the same
     context resume each other's TLS sessions."""
-    return _context(ca or os.environ.get(CA) or access.from_environment(), cert, key)
+    return _context(_file(ca, "ca", CA) or access.from_environment(), cert, key)
 
 
 def default_context(file: AccessFile | None) -> ssl.SSLContext:
     """Like `context()`, with an access file that is already read."""
-    return _context(os.environ.get(CA) or file, None, None)
+    return _context(_file(None, "ca", CA) or file, None, None)
 
 
 def has_certificate(tls: ssl.SSLContext | None) -> bool:
@@ -45,9 +44,18 @@ def has_certificate(tls: ssl.SSLContext | None) -> bool:
     return isinstance(tls, _FileContext) and bool(tls.files[1])
 
 
-def _context(ca: str | AccessFile | None, cert: str | None, key: str | None) -> ssl.SSLContext:
-    cert = cert or os.environ.get(CERT)
-    key = key or os.environ.get(KEY)
+def _file(given: str | None, argument: str, variable: str) -> File | None:
+    if given:
+        return File(given, f"the argument `{argument}`")
+    path = os.environ.get(variable)
+    return File(path, variable) if path else None
+
+
+def _context(
+    ca: File | AccessFile | None, cert_path: str | None, key_path: str | None
+) -> ssl.SSLContext:
+    cert = _file(cert_path, "cert", CERT)
+    key = _file(key_path, "key", KEY)
     if not ca or (isinstance(ca, AccessFile) and not ca.ca):
         raise ValueError(
             f"an https endpoint needs the cluster's CA: give its file as ca, or as {CA}"
@@ -56,8 +64,6 @@ def _context(ca: str | AccessFile | None, cert: str | None, key: str | None) -> 
         raise ValueError(
             f"a certificate goes with its key: give both cert and key, or {CERT} and {KEY}, or neither"
         )
-    for setting, path in {f"ca or {CA}": ca, f"cert or {CERT}": cert, f"key or {KEY}": key}.items():
-        pem.require_path(str(path), setting)
     return _load((ca, cert, key))
 
 
@@ -66,7 +72,7 @@ class _FileContext(ResumingContext):
     context, which has no session ticket."""
 
     last_error: str | None = None
-    files: tuple[str | AccessFile, str | None, str | None]
+    files: tuple[File | AccessFile, File | None, File | None]
     stamps: list[tuple[int, int, int] | None]
 
 
@@ -98,7 +104,7 @@ def refresher(tls: ssl.SSLContext | None) -> Refreshed[ssl.SSLContext] | None:
     return Refreshed[ssl.SSLContext]("tenure-certificates", lambda last: renewed(last) or tls, tls)
 
 
-def _stamps(files: tuple[str | AccessFile | None, ...]) -> list[tuple[int, int, int] | None]:
+def _stamps(files: tuple[File | AccessFile | None, ...]) -> list[tuple[int, int, int] | None]:
     def stamp(path: str) -> tuple[int, int, int] | None:
         try:
             found = os.stat(path)
@@ -106,11 +112,11 @@ def _stamps(files: tuple[str | AccessFile | None, ...]) -> list[tuple[int, int, 
             return None
         return found.st_ino, found.st_mtime_ns, found.st_size
 
-    return [stamp(one.path if isinstance(one, AccessFile) else one) for one in files if one]
+    return [stamp((one.file if isinstance(one, AccessFile) else one).path) for one in files if one]
 
 
 @parking.busy()
-def _load(files: tuple[str | AccessFile, str | None, str | None]) -> _FileContext:
+def _load(files: tuple[File | AccessFile, File | None, File | None]) -> _FileContext:
     ca, cert, key = files
     made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)
     # Record the files' state before reading them, so that the next check sees a concurrent change.
@@ -119,29 +125,43 @@ def _load(files: tuple[str | AccessFile, str | None, str | None]) -> _FileContex
     vars(_ssl._SSLContext)["minimum_version"].__set__(made, ssl.TLSVersion.TLSv1_3)
     _load_ca(made, ca)
     if cert and key:
-        try:
-            with pem.readable(cert) as certificate, pem.readable(key) as private:
-                made.load_cert_chain(certificate, private, password=_no_password)
-            pem.warn_if_exposed(key)
-        except (OSError, ValueError, _EncryptedKeyError) as error:
-            raise ValueError(
-                f"the certificate {cert!r} with the key {key!r} cannot be used: {error}"
-            ) from error
+        _load_certificate(made, cert, key)
     return made
 
 
-def _load_ca(tls: ssl.SSLContext, ca: str | AccessFile) -> None:
+# OpenSSL accepts CRLF and a byte-order mark, and its errors contain no path.
+def _load_ca(tls: ssl.SSLContext, ca: File | AccessFile) -> None:
     if isinstance(ca, AccessFile):
-        text = ca.read_again().ca or ""
-        with contextlib.suppress(OSError, TypeError, ValueError):  # These can quote a PEM label.
-            tls.load_verify_locations(cadata=pem.repair(text, ca.path))
-            return
-        raise ValueError(f'{access.VARIABLE} {ca.path!r}: "ca" is not a valid PEM certificate')
+        ca.read_again().load_ca(tls)
+        return
+    ca.permissions()
     try:
-        with pem.readable(ca) as path:
-            tls.load_verify_locations(path)
-    except (OSError, ValueError) as error:  # An ssl.SSLError is an OSError.
-        raise ValueError(f"the CA {ca!r} cannot be used: {error}") from error
+        tls.load_verify_locations(ca.path)
+    except OSError as error:  # An ssl.SSLError is an OSError.
+        raise ValueError(
+            f"{ca.setting} must be a file's path, and the file must hold PEM certificates: {error}"
+        ) from error
+
+
+def _load_certificate(tls: ssl.SSLContext, cert: File, key: File) -> None:
+    # The error of `ssl` does not say which file is missing.
+    cert.permissions()
+    key.warn_if_exposed()
+
+    # Without it, OpenSSL asks for a password on the terminal.
+    def refuse_password() -> str:
+        raise ValueError(
+            f"the key in {key.setting} is locked with a password: store it without one, with "
+            "mode 0600"
+        )
+
+    try:
+        tls.load_cert_chain(cert.path, key.path, password=refuse_password)
+    except OSError as error:
+        raise ValueError(
+            f"{cert.setting} and {key.setting} must each be a file's path, and the files must hold "
+            f"a PEM certificate and its PEM key: {error}"
+        ) from error
 
 
 def is_guarded(address: str) -> bool:
@@ -161,23 +181,23 @@ def token(given: str | None = None) -> str | None:
     """The bearer token, or None. The sources are, in order: the argument, TENURE_CREDENTIAL,
     TENURE_TOKEN_FILE and TENURE_TOKEN. Raises ValueError for a malformed token, without quoting
     it."""
-    text, where = given, "the token"
+    text, where = given, "the argument `token`"
     if text is None and os.environ.get(CREDENTIAL):
-        text, where = os.environ[CREDENTIAL], f"the token in {CREDENTIAL}"
+        text, where = os.environ[CREDENTIAL], CREDENTIAL
     if text is None and (path := os.environ.get(TOKEN_FILE)):
-        pem.require_path(path, TOKEN_FILE)
-        found = FileToken(_read_token(path))
-        found.path = os.path.abspath(path)
+        file = File(os.path.abspath(path), TOKEN_FILE)
+        found = FileToken(_read_token(file))
+        found.file = file
         return found
-    if text is None and pem.has_token(os.environ.get(TOKEN, "")):
-        text, where = os.environ[TOKEN], f"the token in {TOKEN}"
-    return None if text is None else pem.checked_token(text, where)
+    if text is None and bearer.is_bearer(os.environ.get(TOKEN, "")):
+        text, where = os.environ[TOKEN], TOKEN
+    return None if text is None else bearer.checked_token(text, where)
 
 
 def access_token(file: AccessFile) -> str:
     """The token of an access file, which a session reads again."""
     found = FileToken(file.token)
-    found.path = file.path
+    found.file = file.file
     found.access = file
     return found
 
@@ -185,38 +205,26 @@ def access_token(file: AccessFile) -> str:
 class FileToken(str):
     """A token that remembers its file, which a session reads again."""
 
-    path: str
+    file: File
     #: None for a token file.
     access: AccessFile | None = None
 
     def read_again(self) -> str:
         """The file's current token. Raises ValueError if the file is unusable or half written."""
-        if Path(self.path).is_fifo():
+        if self.file.is_pipe():
             raise ValueError("a pipe has its content only once")
         try:
-            text = self.access.read_again().token if self.access else _read_token(self.path)
-            if pem.is_cut_off(text, self):
-                raise ValueError(f"the token in {self.path!r} is cut off: copy all of it")
+            text = self.access.read_again().token if self.access else _read_token(self.file)
+            if bearer.is_cut_off(text, self):
+                raise ValueError(f"the token in {self.file.setting} is cut off: copy all of it")
         except ValueError as error:
             warn_once(f"keeping the previous token, because {error}")
             raise
         return text
 
 
-def _read_token(path: str) -> str:
-    where = f"the token in {path!r}"
-    return pem.checked_token(pem.read_secret(path, where), where)
-
-
-class _EncryptedKeyError(Exception):
-    pass
-
-
-# Without it, OpenSSL asks for a password on the terminal.
-def _no_password() -> str:
-    raise _EncryptedKeyError(
-        "the key is locked with a password: store it without one, with mode 0600"
-    )
+def _read_token(file: File) -> str:
+    return bearer.checked_token(file.read_secret(), f"the file in {file.setting}")
 
 
 #: How a member rejects our certificate, and what is wrong with it.

@@ -4,7 +4,6 @@ import contextlib
 import os
 import secrets
 
-from ..configuration import pem
 from ..configuration.settings import endpoints_of
 
 VARIABLE = "TENURE_TEST_SERVER"
@@ -23,10 +22,7 @@ def endpoint() -> str | None:
         [found] = endpoints_of([value])
         if not found.startswith("https://"):
             return found
-    fault = "contains a credential" if pem.has_token(value) or "@" in value else f"is {value!r}"
-    raise ValueError(
-        f"{VARIABLE} {fault}: give one HOST:PORT without TLS or credentials, or unset it"
-    )
+    raise ValueError(f"{VARIABLE} must be one HOST:PORT without TLS or credentials, or unset")
 
 
 def new_namespace() -> str:
