@@ -63,7 +63,6 @@ from .results import (
     TokenCheck,
     Waiter,
 )
-from .scheduling.occurrence import occurrence_key
 from .service import Service
 from .session import Session, connect
 from .session import open as open
@@ -108,7 +107,6 @@ __all__ = [
     "connect",
     "in_thread",
     "lease_name",
-    "occurrence_key",
     "sync",
 ]
 __version__ = "0.1.5"

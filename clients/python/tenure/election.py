@@ -80,10 +80,9 @@ class Election:
         self._candidacies: dict[Process, _Candidacy] = {}
 
     async def campaign(self, value: str | None = None, *, timeout: Duration | None = None) -> Guard:
-        """An older call: use `lead` instead, which also cancels the work after a loss.
-
-        Waits until this candidate leads, and publishes `value`, or else that of the election. A
-        candidate that already leads keeps its guard."""
+        """Waits until this candidate leads, and publishes `value`, or else that of the election. A
+        candidate that already leads keeps its guard. Prefer `lead`, which also cancels the work
+        after a loss."""
         own = self._own
         if own.guard is not None and own.guard._grant.lost() is None:
             if value is not None:

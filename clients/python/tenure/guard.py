@@ -32,7 +32,7 @@ class Guard(Holding):
         self.instance = key.instance
         #: The number of the slot, if the lease came from a pool.
         self.slot = slot
-        #: The key of the occurrence, if the guard came from `schedule`, `once_each` or `once_for`.
+        #: The key of the occurrence, if the guard came from `schedule` or `once_for`.
         self.occurrence: str | None = None
         #: The scheduled time in UTC, if the guard came from `schedule`.
         self.scheduled_at: datetime | None = None
@@ -108,7 +108,6 @@ class Guard(Holding):
     def __repr__(self) -> str:
         return f"<Guard {self.namespace}:{self.name} token {self.token}>"
 
-    # Programs for version 0.1.0 leave the block when they see the loss, and expect no exception.
     def _has_handled_loss(self, block: Block) -> bool:
         return block.saw_loss
 

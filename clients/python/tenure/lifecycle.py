@@ -27,7 +27,6 @@ from .runtime.cancel import CancelScope
 from .runtime.clock import SECOND, Clock
 from .runtime.fork import Process, process
 from .runtime.terminate import EXIT_CODE, Termination
-from .scheduling.checks import check_version
 from .scheduling.job_guard import JobGuard
 from .scheduling.occurrence import Occurrence
 from .scheduling.occurrence_start import once_for
@@ -218,39 +217,22 @@ class Lifecycle(Queries):
         timeout: Duration | None,
         stop_margin: Duration,
     ) -> JobGuard:
+        """Waits for the cluster, and then for the turn to run the occurrence."""
         timeout_at = self._timeout_at(timeout)
-        guard = await self._take_job(
-            request,
-            holder,
-            stop_margin,
-            timeout_at,
-            lambda named: once_for(self._claimer, named, occurrence, timeout_at),
-        )
-        if occurrence.max_time is not None:
-            guard._limit_time(occurrence.max_time)
-        return guard
-
-    async def _take_job(
-        self,
-        request: Request,
-        holder: str | None,
-        stop_margin: Duration,
-        wait_end: int | None,
-        take: Callable[[Request], Awaitable[JobGuard]],
-    ) -> JobGuard:
-        """Waits for the cluster until `wait_end`, checks its version, and calls `take`."""
         await self._state.turns.pace()
         margin = margin_seconds(stop_margin, request.ttl_ms / 1_000)
-        ends = with_slack(wait_end)
+        ends = with_slack(timeout_at)
         if ends is not None and self._connects_first:
             ends = max(ends, self._channel.after(DEADLINE_SECONDS))
         with self._taking(is_job=True), self._channel.waiting():
+            await self._channel.connected(ends)
             request = request.by(await self._holder(holder, ends))
-            await check_version(self._channel, ends)
-            guard = await take(request)
+            guard = await once_for(self._claimer, request, occurrence, timeout_at)
         self._state.add_job(guard)
         for grant in guard._grants:
             grant.begin_work(margin)
+        if occurrence.max_time is not None:
+            guard._limit_time(occurrence.max_time)
         return guard
 
 

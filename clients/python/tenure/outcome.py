@@ -51,10 +51,9 @@ class Refused(TenureError):
 
 
 class Done(Refused):
-    """The occurrence has already run, or the job of `once` has run in this period. The code is
-    `cooldown`."""
+    """The occurrence has already run. The code is `cooldown`."""
 
-    #: The key of the occurrence. None after `once`.
+    #: The key of the occurrence.
     occurrence: str | None = None
 
     @property
@@ -227,9 +226,6 @@ ANSWERS = {
     "queue": "queue",
     "check": "checked",
     "shards": "shards",
-    "report": "done",
-    "jobs": "jobs",
-    "schedule": "schedule",
     "plan": "plan",
     "may_start": "verdict",
     "register_job": "done",
@@ -237,7 +233,7 @@ ANSWERS = {
 }
 #: Calls that change something.
 EFFECTS = frozenset(
-    "claim acquire extend release transfer revoke report report_attempt register_job".split()
+    "claim acquire extend release transfer revoke report_attempt register_job".split()
 )
 #: Calls that a member keeps open, and that must be cancelled if they are no longer needed.
 STANDING = frozenset(("acquire", "wait", "watch"))
@@ -309,7 +305,7 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
         ("namespace", "name")
         if verb in ("claim", "acquire")
         else ("token",)
-        if "token" in body and verb != "report"
+        if "token" in body
         else ()
     )
     for field in told:

@@ -132,7 +132,7 @@ class Queries(abc.ABC):
     ) -> Revocation:
         """Revokes a grant, as an operator. It ends at its deadline. With `now`, it ends
         immediately, although its holder may still be acting on it. `now` also ends the cooldown
-        that followed the grant, for example to run a job of `once` again.
+        that followed the grant, for example to run an occurrence again, with its marker.
         """
         grant = {"namespace": self._namespace(namespace), "name": name, "token": str(token)}
         return Revocation(await self._channel.ask("revoke", **grant, why=why, now=now))

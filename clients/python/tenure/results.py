@@ -53,7 +53,7 @@ class Held(Fields):
     remaining_ms = Field(int)
     confirmed = Field(bool)
     value = optional(str)
-    #: The grant's age. None if it was made before cluster version 3.
+    #: The grant's age. None if the cluster has no record of its start.
     held_for_ms = optional(int)
     #: The operator's reason, if the grant is revoked and ends at its deadline.
     ending = optional(str)
@@ -102,7 +102,7 @@ class Waiter(Fields):
     holder = Field(str)
     #: If false, the waiter is skipped. It keeps its position if it reconnects soon.
     connected = Field(bool)
-    #: How long it has waited. Older servers omit it.
+    #: How long it has waited.
     waited_ms = optional(int)
     #: If false, `waited_ms` is a lower bound, because the leader has changed.
     exact = optional(bool)
@@ -137,7 +137,7 @@ class LeaseQueue(Fields):
     waiters = Field(_waiters)
     #: The number of all waiters, also beyond the limit.
     total = Field(int)
-    #: Set if the name is that of a pool. Older servers omit it.
+    #: Set if the name is that of a pool.
     pool = optional(PoolQueue)
 
 

@@ -5,7 +5,6 @@
 
 import asyncio
 import logging
-import time
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
@@ -14,13 +13,11 @@ from .configuration import access
 from .configuration.arguments import (
     Duration,
     check_work,
-    cooldown_ms,
     limit_seconds,
     pool_size,
-    seconds,
     sorted_names,
 )
-from .configuration.mistakes import check_variable_names, warn_once
+from .configuration.mistakes import check_variable_names
 from .configuration.settings import (
     Endpoints,
     credentials_for,
@@ -35,14 +32,8 @@ from .guard import Guard, Guards
 from .leases import several
 from .leases.pending_guard import taking
 from .lifecycle import Lifecycle
-from .outcome import Done
-from .runtime.clock import MS
-from .scheduling.occurrence import REMEMBER_KEY_SECONDS, Occurrence, Unit
-from .scheduling.period import Period
-from .scheduling.period_start import once
-from .scheduling.report import check_unit
+from .scheduling.occurrence import REMEMBER_SECONDS, Occurrence
 from .scheduling.schedule import Schedule
-from .scheduling.zone import check_zone
 
 TTL_SECONDS = 15.0
 
@@ -101,7 +92,6 @@ def _new_session(
     check_variable_names()
     file = access.from_environment()
     found = endpoints_of(endpoints, file)
-    # Released programs give plain endpoints to `connect` while certificates are set.
     if not (endpoints and connects_first):
         reject_unused_certificates(found, tls)
     tls, token = credentials_for(found, tls, token, file)
@@ -293,53 +283,6 @@ class Session(Lifecycle):
             raise
 
     @taking
-    async def once_each(
-        self,
-        name: str,
-        unit: str | Duration,
-        *,
-        holder: str | None = None,
-        ttl: Duration = TTL_SECONDS,
-        value: str | None = None,
-        namespace: str | None = None,
-        timeout: Duration | None = None,
-        remember: Duration | None = None,
-        at_most_once: bool = False,
-        count_failures: bool = False,
-        stop_margin: Duration = 0,
-        max_time: Duration | None = None,
-    ) -> Guard:
-        """An older call: use `schedule` instead.
-
-        Like `once_for`, with the key of the current "day", "week" or "month" in local time.
-        `unit` can also be "hour", "minute" or another duration that divides 24 hours. These count
-        from midnight UTC.
-
-        `timeout` is one unit by default. `remember` is ten units, and at least an hour.
-        """
-        interval = Unit.of(unit)
-        key = interval.key(time.time_ns() // MS)
-        if interval.calendar_format is not None:
-            check_zone(at_most_once)
-        if remember is not None and (short := seconds("remember", remember)) < interval.seconds:
-            warn_once(
-                f"remember is {short:.12g} s, but the unit of the job {name!r} is "
-                f"{interval.seconds} s, so an occurrence can run again: give at least the unit"
-            )
-        timeout = interval.seconds if timeout is None else timeout
-        remember = interval.remember_seconds if remember is None else remember
-        request = self._request(namespace, name, ttl, value)
-        occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
-        occurrence = replace(occurrence, max_time=limit_seconds(max_time), is_once_each=True)
-        try:
-            return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin)
-        except Done:
-            if interval.calendar_format is None:
-                lease = {"namespace": self._namespace(namespace), "name": name}
-                await check_unit(self._channel, lease, interval, key)
-            raise
-
-    @taking
     async def once_for(
         self,
         name: str,
@@ -350,7 +293,7 @@ class Session(Lifecycle):
         value: str | None = None,
         namespace: str | None = None,
         timeout: Duration | None = None,
-        remember: Duration = REMEMBER_KEY_SECONDS,
+        remember: Duration = REMEMBER_SECONDS,
         at_most_once: bool = False,
         count_failures: bool = False,
         stop_margin: Duration = 0,
@@ -372,45 +315,6 @@ class Session(Lifecycle):
         occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
         occurrence = replace(occurrence, max_time=limit_seconds(max_time))
         return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin)
-
-    @taking
-    async def once(
-        self,
-        name: str,
-        *,
-        per: Duration,
-        holder: str | None = None,
-        ttl: Duration = TTL_SECONDS,
-        value: str | None = None,
-        namespace: str | None = None,
-        timeout: Duration | None = None,
-        count_failures: bool = False,
-        stop_margin: Duration = 0,
-    ) -> Guard:
-        """An older call: use `schedule` instead.
-
-        Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
-        Raises Done if the last one is more recent, or ends during this call. It waits for that long
-        at most, for another run and for the cluster.
-
-        The run counts if the guard's block ends normally. After an exception, the next waiter runs
-        the job, unless `count_failures` is set.
-
-        Raises BadCall if `per` exceeds the namespace's limit for the cooldown of a release.
-        """
-        period = Period(cooldown_ms("per", per), count_failures)
-        if not period.ms:
-            raise ValueError(f"per is {per!r}: give the interval in seconds, such as per=86_400")
-        request = self._request(namespace, name, ttl, value)
-        began, timeout_at = self.clock.now(), self._timeout_at(timeout)
-        wait_end = began + period.run_counts_ms * MS
-        return await self._take_job(
-            request,
-            holder,
-            stop_margin,
-            wait_end if timeout_at is None else min(wait_end, timeout_at),
-            lambda named: once(self._claimer, named, period, began, timeout_at),
-        )
 
     async def shards(
         self,

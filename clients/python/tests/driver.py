@@ -26,13 +26,11 @@ import tenure
 Fields = dict[str, Any]
 
 IS_SYNC = "--sync" in sys.argv
-METHODS = {"claim": "claim", "acquire": "hold", "slot": "hold", "once": "once", "all": "hold_all"}
-JOBS = ("once", "occurrence")
+METHODS = {"claim": "claim", "acquire": "hold", "slot": "hold", "all": "hold_all"}
 LEAD_OPTIONS = ("stop_margin", "restart_after")
 DURATIONS = {
     "ttl_ms": "ttl",
     "timeout_ms": "timeout",
-    "period_ms": "per",
     "cooldown_ms": "cooldown",
     "remember_ms": "remember",
     "stop_margin_ms": "stop_margin",
@@ -277,7 +275,7 @@ class Driver:
             response = await handler(request)
         except tenure.Refused as no:
             response = {"error": "refused", "code": no.code, "message": str(no)}
-            if isinstance(no, tenure.Done) and no.occurrence is not None:
+            if isinstance(no, tenure.Done):
                 response |= {"done": True, "done_by": no.end and no.end.holder}
         except tenure.LeaseLost as error:
             response = {"error": "refused", "code": "lost", "message": str(error)}
@@ -285,7 +283,7 @@ class Driver:
                 response = {"error": "interrupted", "message": str(error)}
         except ValueError as error:
             response = {"error": "refused", "code": "bad_request", "message": str(error)}
-            if request["op"].startswith("occurrence") or "stop_margin_ms" in request:
+            if request["op"] == "occurrence" or "stop_margin_ms" in request:
                 response = {"error": "usage", "message": str(error)}
         except (tenure.Unavailable, tenure.Unknown) as error:
             response = {"error": type(error).__name__.lower(), "message": str(error)}
@@ -321,13 +319,9 @@ class Driver:
         session, name = self.session, request.get("name")
         match request["op"]:
             case "occurrence":
-                method = session.once_for if "key" in request else session.once_each
-                which = request.get("key", request.get("each"))
-                guard = await call(method, name, which, **options_of(request))
+                guard = await call(session.once_for, name, request["key"], **options_of(request))
                 await self.keep(request, guard)
                 return {"token": str(guard.token), "key": guard.occurrence}
-            case "occurrence_key":
-                return {"key": tenure.occurrence_key(request["each"], request["unix_ms"] / 1_000)}
             case "watch":
                 watcher = await call(session.watch, name=name, after=int(request["after"]))
                 event = await call(next if IS_SYNC else anext, watcher)
@@ -437,7 +431,8 @@ class Driver:
             case "release" if request["guard"] in self.jobs:
                 await self.jobs[request["guard"]].result
             case "release":
-                await call(guard.done if taken_by in JOBS else guard.release, **options_of(request))
+                end = guard.done if taken_by == "occurrence" else guard.release
+                await call(end, **options_of(request))
             case "fail":
                 await call(guard.release)
             case "transfer":

@@ -141,8 +141,6 @@ class SessionTest(ServerTest, unittest.IsolatedAsyncioTestCase):
 
     async def grants_directly(self) -> None:
         """Waits for the end of the new leader's grace, in which no acquire is direct."""
-        # A session that has connected before the member serves learns the version a second later.
-        await until(lambda: self.session._channel.links.version.number)
         async with asyncio.timeout(30):
             for number in itertools.count():
                 pool = {"namespace": "default", "name": f"{self.name}/probe/{number}", "slots": 1}

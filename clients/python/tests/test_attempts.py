@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from typing import Any
 from unittest import mock
 
-from member import Member
 from server import until
 
 import tenure
@@ -147,22 +146,3 @@ class Attempts(unittest.IsolatedAsyncioTestCase):
         self.assertRaisesRegex(RuntimeError, "fire_async", self.server.fire, self.name)
         with self.assertRaisesRegex(TimeoutError, "is not registered"):
             await self.server.fire_async(self.name, timeout=0)
-
-    async def test_sleeping_schedule_follows_an_upgrade(self) -> None:
-        self.enterContext(mock.patch("tenure.connections.version.POLL_SECONDS", 0.01))
-        self.enterContext(mock.patch("tenure.scheduling.planner.SLEEP_STEP_SECONDS", 0.01))
-        member = await self.enterAsyncContext(Member())
-        member.welcome["cluster_version"] = 11
-        self.session = await self.enterAsyncContext(tenure.connect(member.address))
-        with self.assertLogs("tenure"):
-            call = self.start(self.wait, attempts=2, finish_within=300)
-            old = await member.asked("schedule")
-        self.assertNotIn("attempts", old.body)
-        await old.reply({"schedule": {"after_ms": 5, "wait_ms": 86_400_000}})
-        member.welcome["cluster_version"] = 12
-        # A member that lags behind the upgrade must not end the schedule.
-        await (await member.asked("plan")).refuse("version")
-        new = await member.asked("plan")
-        self.assertEqual((new.body["after_ms"], new.body["attempts"]), (5, 2))
-        call.cancel()
-        await until(call.cancelled)

@@ -22,14 +22,6 @@ class Defaults(SessionTest):
         ):
             return guard.holder
 
-    async def test_only_variables_that_resemble_tenure_are_misspelt(self) -> None:
-        misspelt = {"TENRUE_TOKEN", "TENUR_TOKEN", "TENURE_TOKN", "tenure_token"}
-        names = misspelt | {"SECURE_TOKEN", "VENTURE_TOKEN", "MANURE_HOLDER"}
-        variables = mock.patch.dict(os.environ, dict.fromkeys(names, "1"))
-        with variables, self.assertLogs("tenure") as logs:
-            tenure.open(self.server.address)
-        self.assertEqual({name for name in names if repr(name) in "".join(logs.output)}, misspelt)
-
     async def test_order_of_holder_names(self) -> None:
         self.enterContext(mock.patch.dict(os.environ, TENURE_ENDPOINTS=self.server.address))
         os.environ.pop("TENURE_HOLDER", None)
@@ -71,11 +63,11 @@ class Defaults(SessionTest):
         async with (
             session.hold(f"{name}/1", ttl=minute, timeout=minute) as guard,
             session.claim(f"{name}/2", within=minute) as claimed,
-            session.once(f"{name}/3", per=minute),
+            session.once_for(f"{name}/3", "1", remember=minute),
             session.hold_all([f"{name}/4", f"{name}/5"], timeout=minute),
             session.claim_all([f"{name}/6"], within=minute),
         ):
-            self.assertEqual((guard.ttl, await session.count(prefix=name)), (60, 6))
+            self.assertEqual((guard.ttl, await session.count(prefix=name)), (60, 7))
             await claimed.release(cooldown=minute)
         self.assertEqual(await session.count(prefix=name), 0)
         self.assertIsNotNone((await session.get(claimed.name)).cooldown)

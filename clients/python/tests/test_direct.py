@@ -4,14 +4,7 @@ import asyncio
 import unittest
 
 from member import Member, ReceivedCall
-from server import until
 from test_session import session_with
-
-
-def member_of(cluster_version: int) -> Member:
-    member = Member()
-    member.welcome["cluster_version"] = cluster_version
-    return member
 
 
 async def released(member: Member) -> ReceivedCall:
@@ -21,21 +14,8 @@ async def released(member: Member) -> ReceivedCall:
 
 
 class Rules(unittest.IsolatedAsyncioTestCase):
-    async def test_session_that_connects_too_early_learns_the_version(self) -> None:
-        async with session_with(member := member_of(0)) as session:
-            links = session._channel.links
-            member.welcome["cluster_version"] = 11
-            await until(lambda: links.version.number == 11)
-            member.welcome["cluster_version"] = 0  # The member restarts.
-            (await links.get()).lose("the test has cut it")
-            hold = asyncio.create_task(session.hold("a"))
-            acquire = await member.asked("acquire")
-            await acquire.grant()
-            await hold
-            self.assertIs(acquire.body.get("direct"), True)
-
     async def test_confirmed_slot_needs_only_a_stale_read(self) -> None:
-        async with session_with(member := member_of(11)) as session:
+        async with session_with(member := Member()) as session:
             hold = asyncio.create_task(session.hold("a", slots=2, value="v"))
             first = await member.asked("acquire")
             await first.refuse("late")
@@ -48,7 +28,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
 
     async def test_grant_after_cancelled_is_released(self) -> None:
         for slots, slot, name in ((None, None, "a"), (2, 1, "a/1")):
-            async with session_with(member := member_of(11)) as session:
+            async with session_with(member := Member()) as session:
                 hold = asyncio.create_task(session.hold("a", slots=slots))
                 acquire = await member.asked("acquire")
                 hold.cancel()
@@ -58,7 +38,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 self.assertEqual((body["name"], body["instance"]), (name, acquire.body["instance"]))
 
     async def test_close_finds_a_slot_whose_outcome_is_unknown(self) -> None:
-        async with session_with(member := member_of(11)) as session:
+        async with session_with(member := Member()) as session:
             hold = asyncio.create_task(session.hold("a", slots=2, holder="h"))
             acquire = await member.asked("acquire")
             hold.cancel()
@@ -71,7 +51,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await close
 
     async def test_late_slot_is_released_after_the_held_one(self) -> None:
-        async with session_with(member := member_of(11)) as session:
+        async with session_with(member := Member()) as session:
             hold = asyncio.create_task(session.hold("a", slots=2))
             first = await member.asked("acquire")
             link = await session._channel.links.get()

@@ -50,17 +50,20 @@ with tenure.sync.connect().once_for(sys.argv[1], "1", ttl=300):
 
 
 class JobEnds(SessionTest):
+    async def cooldown(self) -> tenure.Cooldown | None:
+        return (await self.other.get(f"{self.name}/for/1")).cooldown
+
     async def test_exit_after_a_handler_has_set_a_flag_is_no_success(self) -> None:
         self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
         for signals in (1, 0):
             handler = mock.Mock()
             signal.signal(signal.SIGTERM, handler)
             with self.assertRaises(SystemExit):
-                async with self.session.once(self.name, per=600):
+                async with self.session.once_for(self.name, "1"):
                     if signals:
                         signal.raise_signal(signal.SIGTERM)
                     sys.exit(0)
-            self.assertEqual(bool((await self.other.get(self.name)).cooldown), not signals)
+            self.assertEqual(bool(await self.cooldown()), not signals)
             self.assertEqual(handler.call_count, signals)
             self.assertIs(signal.getsignal(signal.SIGTERM), handler)
 
@@ -71,21 +74,21 @@ class JobEnds(SessionTest):
 
         self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
         with self.assertRaises(SystemExit), mock.patch("tenure.configuration.mistakes._log"):
-            async with self.session.once(self.name, per=600):
+            async with self.session.once_for(self.name, "1"):
                 signal.signal(signal.SIGTERM, handler)
                 signal.raise_signal(signal.SIGTERM)
-        self.assertIsNone((await self.other.get(self.name)).cooldown)
+        self.assertIsNone(await self.cooldown())
 
     async def test_exit_of_a_cancelled_job_still_ends_the_program(self) -> None:
         task = asyncio.current_task()
         assert task is not None
         with self.assertRaises(SystemExit):
-            async with self.session.once(self.name, per=600):
+            async with self.session.once_for(self.name, "1"):
                 task.cancel()
                 with contextlib.suppress(asyncio.CancelledError):
                     await asyncio.Future()
                 sys.exit(0)
-        self.assertIsNone((await self.other.get(self.name)).cooldown)
+        self.assertIsNone(await self.cooldown())
 
     async def test_forked_child_of_a_job_keeps_its_exit_code(self) -> None:
         arguments = ("-W", "ignore", "-c", FORKING_JOB, self.name)
@@ -105,25 +108,25 @@ class JobEnds(SessionTest):
                 marker = await self.other.get(f"{self.name}/for/{mode}")
                 self.assertEqual((marker.held, bool(marker.cooldown)), (None, mode == "exit"))
 
-    async def test_only_exit_code_zero_starts_the_period(self) -> None:
+    async def test_only_exit_code_zero_is_a_success(self) -> None:
         for code in (1, "failed", None):
             with self.assertRaises(SystemExit):
-                async with self.session.once(self.name, per=600):
+                async with self.session.once_for(self.name, "1"):
                     sys.exit(code)
-            self.assertEqual(bool((await self.other.get(self.name)).cooldown), code is None)
+            self.assertEqual(bool(await self.cooldown()), code is None)
 
     async def test_cancellations_inside_the_job_are_no_interruption(self) -> None:
         async def fail() -> None:
             raise KeyError
 
-        async with self.session.once(self.name, per=600):
+        async with self.session.once_for(self.name, "1"):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(0):
                     await asyncio.Future()
             with contextlib.suppress(ExceptionGroup):
                 async with asyncio.TaskGroup() as group:
                     group.create_task(fail())
-        self.assertIsNotNone((await self.other.get(self.name)).cooldown)
+        self.assertIsNotNone(await self.cooldown())
 
     async def test_close_waits_for_a_job_without_a_block(self) -> None:
         self.enterContext(mock.patch("tenure.state.CLOSE_SECONDS", 60))
@@ -140,7 +143,7 @@ class JobEnds(SessionTest):
         self.session.clock = clock = JumpingClock()
         self.enterContext(mock.patch("tenure.leases.grant.Grant._extend_at", return_value=2**62))
         with self.assertRaises(tenure.LeaseLost):
-            async with self.session.once(self.name, per=600, ttl=300, stop_margin=100) as guard:
+            async with self.session.once_for(self.name, "1", ttl=300, stop_margin=100) as guard:
                 clock.jumped = 200 * SECOND
                 await guard.wait_ending()
                 clock.jumped = 300 * SECOND
@@ -152,7 +155,7 @@ class JobEnds(SessionTest):
     async def test_lease_that_is_lost_without_a_margin_is_released_after_the_job(self) -> None:
         self.session.clock = clock = JumpingClock()
         with self.assertRaises(tenure.LeaseLost):
-            async with self.session.once(self.name, per=600, ttl=300) as guard:
+            async with self.session.once_for(self.name, "1", ttl=300) as guard:
                 clock.jumped = 300 * SECOND
                 await guard.lost()
                 await until(lambda: not self.session._claimer.keys.cleanups)

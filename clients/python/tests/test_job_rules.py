@@ -11,7 +11,6 @@ from test_session import session_with
 
 import tenure
 from tenure.runtime.clock import SECOND
-from tenure.scheduling.period import Period
 
 MARKER_TOKEN = 6
 RELEASED = {"token": str(MARKER_TOKEN), "holder": "h", "why": "released", "ago_ms": 0}
@@ -21,7 +20,6 @@ class JobRules(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
         asyncio.get_running_loop().set_debug(False)
         self.member = Member()
-        self.member.welcome["cluster_version_max"] = 6
         self.session = await self.enterAsyncContext(session_with(self.member))
 
     async def start(self, **options: Any) -> asyncio.Task[tenure.Guard]:
@@ -40,21 +38,17 @@ class JobRules(unittest.IsolatedAsyncioTestCase):
 
     async def test_job_ends_in_order_whatever_happens_to_its_reports(self) -> None:
         job = await self.start()
-        with self.assertNoLogs("tenure"):
-            await (await self.member.asked("report")).refuse("version")
+        with self.assertLogs("tenure"):
+            await (await self.member.asked("report_attempt")).refuse("not_found")
             done = asyncio.create_task((await job).done())
         self.assertIn("cooldown_ms", await self.accept("release"))
-        report = await self.member.asked("report")
-        self.assertEqual((report.body["token"], report.body["outcome"]), ("7", "succeeded"))
+        report = await self.member.asked("report_attempt")
+        fields = report.body["report"]
+        self.assertEqual((fields["token"], fields["outcome"]), ("7", "succeeded"))
         with self.assertLogs("tenure"):
             await report.refuse("forbidden")
             self.assertEqual((await self.accept("release"))["name"], "a")
         await done
-
-    async def test_older_server_gets_no_report(self) -> None:
-        (await self.session._channel.links.get()).welcome["cluster_version_max"] = 5
-        await asyncio.wait_for(await self.start(), 30)
-        self.assertTrue(self.member.calls.empty())
 
     async def test_at_most_once_needs_proof_of_the_cooldown(self) -> None:
         cooldown, others = {"remaining_ms": 9}, RELEASED | {"token": "9"}
@@ -64,21 +58,23 @@ class JobRules(unittest.IsolatedAsyncioTestCase):
             ({"last_end": RELEASED, "cooldown": cooldown}, True),
         ):
             job = await self.start(at_most_once=True)
-            await self.accept("report")
+            await self.accept("report_attempt")
             (await self.member.asked("release")).cut()
             await (await self.member.asked("release")).refuse("lost", end=RELEASED)
             await (await self.member.asked("get")).reply({"lease": lease})
             if starts:
                 self.assertTrue((await job).is_held())
                 continue
-            self.assertEqual((await self.accept("report"))["outcome"], "terminated")
+            self.assertEqual(
+                (await self.accept("report_attempt"))["report"]["outcome"], "terminated"
+            )
             await self.accept("release")
             with self.assertRaisesRegex(tenure.Unknown, "may count as done.*a/for/1"):
                 await job
 
     async def test_close_in_an_outage_says_that_the_job_may_run_again(self) -> None:
         job = await self.start()
-        await self.accept("report")
+        await self.accept("report_attempt")
         done = asyncio.create_task((await job).done())
         await self.member.asked("release")
         with mock.patch("tenure.state._drain_seconds", return_value=0):
@@ -86,18 +82,20 @@ class JobRules(unittest.IsolatedAsyncioTestCase):
         with self.assertRaisesRegex(tenure.Unknown, "may run again"):
             await done
 
-    def test_long_run_leaves_a_cooldown(self) -> None:
-        cooldowns = [Period(ms, False).cooldown_ms(999 * SECOND) for ms in (20_000, 600_000)]
-        self.assertEqual(cooldowns, [2_000, 10_000])
-
     async def test_cooldown_is_dropped_once_its_length_has_passed(self) -> None:
         self.session.clock = clock = JumpingClock()
-        job = asyncio.create_task(self.session.once("a", per=100, ttl=300))
-        await (await self.member.asked("acquire")).grant()
-        await (await self.member.asked("get")).reply({"lease": {}})
+        job = await self.start(remember=90)
+        await self.accept("report_attempt")
         done = asyncio.create_task((await job).done())
         await self.member.asked("release")
         clock.jumped = 100 * SECOND
-        self.assertNotIn("cooldown_ms", await self.accept("release"))
+        # The report and the marker's next release may arrive in either order.
+        calls = [await self.member.calls.get() for _ in range(2)]
+        [release] = [call for call in calls if call.verb == "release"]
+        self.assertEqual(release.body["name"], "a/for/1")
+        self.assertNotIn("cooldown_ms", release.body)
+        for call in calls:
+            await call.reply({"released" if call is release else "done": call.body})
+        await self.accept("release")
         with self.assertRaises(tenure.Unknown):
             await done

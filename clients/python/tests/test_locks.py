@@ -1,4 +1,4 @@
-"""Once a period, pools, several leases and values, against a real server."""
+"""Cooldowns, pools, several leases and values, against a real server."""
 
 import asyncio
 import itertools
@@ -11,56 +11,15 @@ import tenure
 DAY = 86_400
 
 
-class Once(SessionTest):
-    async def test_waiters_and_later_callers_get_done_until_a_revoke(self) -> None:
-        async with await self.session.once(self.name, per=DAY, holder="a") as guard:
-            waiter = asyncio.create_task(self.other.once(self.name, per=DAY, holder="b"))
-            await self.queued(self.name)
-        for late in (waiter, self.session.once(self.name, per=DAY, holder="a", timeout=0)):
-            with self.assertRaises(tenure.Done) as caught:
-                await late
-            done = caught.exception
-            self.assertEqual(done.end and done.end.token, guard.token)
-            self.assertTrue(0.9 * DAY - 60 < done.remaining <= 0.9 * DAY, done.remaining)
-        await self.revoke(guard)
-        await (await self.other.once(self.name, per=DAY, holder="b")).done()
-        self.assertIsNotNone((await self.other.get(self.name)).cooldown)
-
-    async def test_failure_counts_only_on_request_and_cancellation_never(self) -> None:
-        for error, count_failures, is_done in (
-            (KeyError, False, False),
-            (asyncio.CancelledError, True, False),
-            (KeyError, True, True),
-        ):
-            job = self.session.once(self.name, per=DAY, holder="a", count_failures=count_failures)
-            with self.assertRaises(error):
-                async with await job:
-                    raise error
-            lease = await self.other.get(self.name)
-            self.assertEqual((lease.held, lease.cooldown is not None), (None, is_done))
-
-    async def test_namespace_limits_the_period_and_the_cooldown(self) -> None:
+class Cooldowns(SessionTest):
+    async def test_namespace_limits_the_cooldown(self) -> None:
         limit = ["namespace", "set", "short", "--release-cooldown-max", "1h", "--patience", "60s"]
         await asyncio.to_thread(run_tenure, *limit, "--endpoints", self.server.address)
-        with self.assertRaisesRegex(tenure.BadCall, "86400 s.* 3600 s.*--release-cooldown-max"):
-            await self.session.once(self.name, per=DAY, holder="a", ttl=600, namespace="short")
-        guard = await self.other.hold(self.name, holder="b", ttl=600, namespace="short", timeout=60)
+        guard = await self.session.hold(self.name, ttl=600, namespace="short")
         with self.assertRaises(tenure.BadCall):
             await guard.release(cooldown=DAY)
-        job = self.session.once(self.name, per=3_600, holder="a", namespace="short", timeout=60)
-        await (await job).done()
-
-    async def test_timeout_limits_the_wait_for_a_short_cooldown(self) -> None:
-        await (await self.session.hold(self.name, holder="a")).release(cooldown=60)
-        with self.assertRaises(tenure.Done):
-            await self.other.once(self.name, per=DAY, holder="b", timeout=10)
-
-    async def test_lost_job_raises_and_does_not_count(self) -> None:
-        with self.assertRaises(tenure.LeaseLost):
-            async with await self.session.once(self.name, per=DAY, holder="a", ttl=3) as guard:
-                await self.revoke(guard)
-                await guard.lost()
-        self.assertIsNone((await self.other.get(self.name)).cooldown)
+        guard = await self.other.hold(self.name, namespace="short", timeout=60)
+        await guard.release(cooldown=3_600)
 
 
 class Pools(SessionTest):
@@ -184,8 +143,6 @@ class Values(SessionTest):
         for argument, call in (
             ("slots", self.session.hold("a", holder="h", slots=0)),
             ("slots", self.session.hold("a", holder="h", slots=True)),
-            ("per", self.session.once("a", holder="h", per=0)),
-            ("per", self.session.once("a", holder="h", per=367 * DAY)),
             ("names", self.session.hold_all("ab", holder="h")),
             ("names", self.session.hold_all([], holder="h")),
             ("names", self.session.hold_all(map(str, range(17)), holder="h")),

@@ -31,7 +31,7 @@ class Namespaces(ServerTest):
         self.assertEqual([entry.end.token for entry in session.history(name)], [guard.token])
         for taken in (
             session.claim(f"{name}/claim", holder="h"),
-            session.once(f"{name}/once", per=60, holder="h"),
+            session.once_for(f"{name}/once", "1", holder="h"),
             *session.hold_all([f"{name}/a", f"{name}/b"], holder="h").values(),
             *session.claim_all([f"{name}/c", f"{name}/d"], holder="h").values(),
         ):

@@ -6,7 +6,6 @@ import contextlib
 import http.client
 import json
 import time
-from collections.abc import Awaitable, Callable
 from typing import Any
 from unittest import mock
 
@@ -48,18 +47,13 @@ class Occurrences(SessionTest):
             self.assertTrue(29 * DAY < done.remaining <= 30 * DAY, done.remaining)
         self.assertEqual(self.attempts(), [("1", "succeeded"), ("2", "succeeded")])
 
-    async def test_blocking_call_derives_its_key_from_the_clock(self) -> None:
-        def run() -> None:
-            with tenure.sync.connect(self.server.address) as session:
-                with session.once_each(self.name, 900) as guard:
-                    self.assertEqual(guard.occurrence, "2026-12-26T03:15Z")
-                with self.assertRaises(tenure.Done) as caught:
-                    session.once_for(self.name, "2026-12-26T03:15Z")
-                self.assertTrue(8_000 < caught.exception.remaining <= 9_000)
-
-        with mock.patch("tenure.session.time") as clock:
-            clock.time_ns.return_value = 1_798_254_920 * SECOND
-            await asyncio.to_thread(run)
+    async def test_revoke_of_the_marker_lets_the_occurrence_run_again(self) -> None:
+        await (await self.session.once_for(self.name, "1")).done()
+        with self.assertRaises(tenure.Done) as caught:
+            await self.other.once_for(self.name, "1")
+        assert caught.exception.end is not None
+        await self.other.revoke(f"{self.name}/for/1", caught.exception.end.token, now=True)
+        await (await self.other.once_for(self.name, "1")).done()
 
     async def test_tasks_that_reuse_the_lease_do_not_release_it(self) -> None:
         both_inside = asyncio.Barrier(2)
@@ -123,7 +117,7 @@ class Occurrences(SessionTest):
             await self.session.once_for(self.name, "1", timeout=0)
         self.assertEqual(caught.exception.code, "still_held")
         await blocker.release(cooldown=DAY)
-        with self.assertRaisesRegex(tenure.Refused, "--once-per") as caught:
+        with self.assertRaisesRegex(tenure.Refused, "own lease .* is in a cooldown") as caught:
             await self.session.once_for(self.name, "1")
         self.assertEqual(caught.exception.code, "cooldown")
         self.assertNotIsInstance(caught.exception, tenure.Done)
@@ -137,8 +131,8 @@ class Occurrences(SessionTest):
         with self.assertRaisesRegex(tenure.BadCall, "may run again"):
             async with guard:
                 pass
-        with self.assertRaisesRegex(tenure.BadCall, "remember is 864000 s.* 3600 s"):
-            await self.session.once_each(self.name, "day", namespace="short")
+        with self.assertRaisesRegex(tenure.BadCall, "remember is 2592000 s.* 3600 s"):
+            await self.session.once_for(self.name, "1", namespace="short")
         job = self.session.once_for(self.name, "1", namespace="short", remember=3_600, timeout=60)
         await (await job).done()
 
@@ -149,12 +143,10 @@ class Occurrences(SessionTest):
 
 
 class JobsInAnOutage(FreshServerTest):
-    async def release_outlasts_the_belief(
-        self, start: Callable[[tenure.Session], Awaitable[tenure.Guard]]
-    ) -> None:
+    async def test_release_of_a_marker_outlasts_the_belief(self) -> None:
         async with tenure.connect(self.server.address) as session:
             session.clock = clock = JumpingClock()
-            guard = await start(session)
+            guard = await session.once_for("a", "1", ttl=300)
             with mock.patch("tenure.connections.failover._log"):
                 self.server.kill()
                 done = asyncio.create_task(guard.done())
@@ -169,13 +161,7 @@ class JobsInAnOutage(FreshServerTest):
                 await asyncio.to_thread(self.server.start)
                 await asyncio.wait_for(done, 60)
             with self.assertRaises(tenure.Done):
-                await start(session)
-
-    async def test_release_of_once_outlasts_the_belief(self) -> None:
-        await self.release_outlasts_the_belief(lambda session: session.once("a", per=DAY, ttl=300))
-
-    async def test_release_of_a_marker_outlasts_the_belief(self) -> None:
-        await self.release_outlasts_the_belief(lambda session: session.once_for("a", "1", ttl=300))
+                await session.once_for("a", "1", ttl=300)
 
     async def test_first_call_of_a_blocking_session_waits_for_the_cluster(self) -> None:
         async with tenure.connect(self.server.address) as early:
@@ -185,8 +171,8 @@ class JobsInAnOutage(FreshServerTest):
         self.addAsyncCleanup(asyncio.to_thread, session.close)
         with self.assertLogs("tenure") as logs:
             jobs = asyncio.gather(
-                asyncio.to_thread(lambda: session.once("a", per=DAY).done()),
-                asyncio.to_thread(lambda: session.once_each("b", "day").done()),
+                asyncio.to_thread(lambda: session.once_for("a", "1").done()),
+                asyncio.to_thread(lambda: session.once_for("b", "1", timeout=60).done()),
             )
             await until(lambda: logs.output or jobs.done())
             await asyncio.to_thread(self.server.start)

@@ -39,7 +39,6 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
                     session.hold("a"),
                     session.hold("pool", slots=2),
                     session.hold_all(["b", "c"]),
-                    session.once("d", per=60),
                     session.once_for("d", "1"),
                     session.wait("a"),
                     session.watch(name="a"),

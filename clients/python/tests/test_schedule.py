@@ -1,4 +1,4 @@
-"""Schedules, `max_time`, and the other features of cluster version 10, against a real server."""
+"""Schedules, `max_time` and standbys, against a real server."""
 
 import asyncio
 import contextlib
@@ -60,16 +60,15 @@ class Schedules(FreshServerTest):
         """Reports yesterday's run, so that a schedule catches up at once."""
         at = self.due - timedelta(days=1)
         async with self.session.claim("job") as guard:
-            await self.session._channel.ask(
-                "report",
-                **guard._grant.key.body(guard.token),
-                occurrence=f"{at:%Y-%m-%dT%H:%M}",
-                started_at_ms=int(at.timestamp()) * 1_000,
-                outcome="succeeded",
-                ran_ms=1,
-                cron=self.cron,
-                zone="UTC",
-            )
+            report = guard._grant.key.body(guard.token) | {
+                "occurrence": f"{at:%Y-%m-%dT%H:%M}",
+                "started_at_ms": int(at.timestamp()) * 1_000,
+                "outcome": "succeeded",
+                "ran_ms": 1,
+                "cron": self.cron,
+                "zone": "UTC",
+            }
+            await self.session._channel.ask("report_attempt", report=report)
 
     def start(
         self, work: Callable[[tenure.Guard], Awaitable[None]], **options: Any
@@ -259,7 +258,7 @@ class Schedules(FreshServerTest):
                 await asyncio.wait_for(self.start(self.succeed, **{option: value}), 20)
 
     async def test_timed_out_run_never_counts(self) -> None:
-        job = self.session.once_each("job", "Hour", max_time=0.1, count_failures=True)
+        job = self.session.once_for("job", "1", max_time=0.1, count_failures=True)
         with self.assertRaises(tenure.Interrupted) as caught:
             async with job as guard:
                 await guard.run(self.hang, guard)

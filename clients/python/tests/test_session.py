@@ -103,7 +103,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
         async with session_with(member) as session:
             guard = await guarded(session, member)
             release = asyncio.create_task(guard.release(cooldown=60))
-            await (await member.asked("release")).refuse("version")
+            await (await member.asked("release")).refuse("bad_ttl")
             with self.assertRaises(tenure.Refused):
                 await release
             self.assertNotIn("cooldown_ms", (await member.asked("release")).body)
@@ -266,22 +266,6 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(asked.body["prefix"], composed)
             await asked.reply({"counted": {"held": 0}})
             await count
-
-    async def test_lost_grant_is_released_in_any_spelling_of_its_holder(self) -> None:
-        # An earlier version of the server stored names as they were typed.
-        spellings = ("\u00fc", "u\u0308")
-        for typed, stored in (spellings, spellings[::-1]):
-            member = Member()
-            async with session_with(member) as session:
-                with self.assertRaises(tenure.Unknown):
-                    await session.claim("a", holder=typed, within=0.01)
-                await member.asked("claim")
-                held = {"holder": stored, "token": "9", "ttl_ms": 1, "remaining_ms": 1}
-                lease = {"namespace": "default", "name": "a", "held": held, "revision": "1"}
-                await (await member.asked("get")).reply({"lease": lease})
-                release = await member.asked("release")
-                self.assertEqual(release.body["token"], "9")
-                await release.reply({"released": {"token": "9"}})
 
     async def test_grant_of_an_unknown_claim_is_released(self) -> None:
         member = Member()

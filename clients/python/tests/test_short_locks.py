@@ -79,8 +79,6 @@ class ShortLocks(ShortLockTest):
         self.assertIsNone(self.other.get(self.name).held)
 
     def test_caller_confirms_a_queued_grant_with_its_value(self) -> None:
-        version = self.session._inner._channel.links.version
-        until("the cluster version", lambda: version.number)
         first = self.connect().hold(self.name, ttl=300)
         with self.without_loop():
             second = self.threads.submit(self.session.hold, self.name, ttl=300, value="v")

@@ -35,9 +35,10 @@ class Sweep(SessionTest):
         member = Member()
         async with session_with(member) as session:
             hold = asyncio.create_task(session.hold("a", slots=2))
-            await member.asked("acquire")
+            acquire = await member.asked("acquire")
             closing = asyncio.gather(session.close(), hold, return_exceptions=True)
             await (await member.asked("cancel")).reply({"cancelled": {}})
+            await acquire.refuse("still_held")
             slot = {"name": "a/1", "held": {"token": "9", "confirmed": False}}
             await (await member.asked("list")).reply({"page": {"leases": [slot]}})
             release = await member.asked("release")
@@ -52,6 +53,7 @@ class Sweep(SessionTest):
             acquire = await member.asked("acquire")
             closing = asyncio.gather(session.close(), hold, return_exceptions=True)
             await (await member.asked("cancel")).reply({"cancelled": {}})
+            await acquire.refuse("unknown")
             await (await member.asked("get")).reply({"lease": {}})
             held = {"token": "9", "holder": acquire.body["holder"]}
             await (await member.asked("get")).reply({"lease": {"held": held}})

@@ -131,11 +131,11 @@ class Sync(ServerTest):
                 until("a log line", lambda: logs.output, seconds=30)
 
     def test_once_pool_several_and_value(self) -> None:
-        with self.session.once(self.name, per=3_600, holder="h") as guard:
+        with self.session.once_for(self.name, "1", holder="h") as guard:
             guard.set_value("running")
             self.assertEqual(self.session.get(self.name)["held"]["value"], "running")
         with self.assertRaises(tenure.Done):
-            self.session.once(self.name, per=3_600, holder="h")
+            self.session.once_for(self.name, "1", holder="h")
         names = [f"{self.name}/1", f"{self.name}/0"]
         with self.session.hold_all(names, holder="h") as guards:
             self.session.check(names[0], guards[names[0]].token)

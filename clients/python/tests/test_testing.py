@@ -25,14 +25,14 @@ blocking.count()
 @pytest.mark.parametrize("repeat", range(2))
 def test_job(tenure_server, repeat):
     async def run():
-        await (await session.once_each("async", "day")).done()
+        await (await session.once_for("async", "1")).done()
 
     with freezegun.freeze_time("2020-01-02 12:00"):
-        blocking.once_each("sync", "day").done()
+        blocking.once_for("sync", "1").done()
         assert blocking.hold("left").lost(timeout=0.01) is None
         asyncio.run(run())
     for name in ("sync", "async"):
-        assert tenure_server.session.get(f"{name}/for/2020-01-02").cooldown
+        assert tenure_server.session.get(f"{name}/for/1").cooldown
 """
 
 

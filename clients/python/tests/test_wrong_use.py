@@ -30,9 +30,9 @@ class WrongUse(ServerTest):
 
     def test_coroutine_that_never_ran_does_not_count_as_done(self) -> None:
         with self.assertRaisesRegex(TypeError, "asyncio.run"):
-            with self.session.once(self.name, per=3_600, holder="h") as guard:
+            with self.session.once_for(self.name, "1", holder="h") as guard:
                 _ = guard.run(lambda: asyncio.sleep(0))
-        self.assertTrue(self.session.once(self.name, per=3_600, holder="h").is_held())
+        self.assertTrue(self.session.once_for(self.name, "1", holder="h").is_held())
 
     def test_timeout_of_lost_must_be_a_number(self) -> None:
         guard = self.session.hold(self.name, holder="h")

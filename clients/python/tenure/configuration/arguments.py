@@ -37,7 +37,7 @@ def seconds(argument: str, value: Duration) -> float:
 
 
 def cooldown_ms(argument: str, value: Duration) -> int:
-    """Converts a cooldown or a period from seconds."""
+    """Converts a cooldown from seconds."""
     value = seconds(argument, value)
     if value > COOLDOWN_SECONDS_MAX:
         raise ValueError(

@@ -19,5 +19,5 @@ def nfc(value: Any) -> Any:
 
 
 def composed(fields: dict[str, Any]) -> dict[str, Any]:
-    """The fields of a call or an answer, with their names composed."""
+    """The fields of a call, with their names composed."""
     return {field: nfc(value) if field in NAMES else value for field, value in fields.items()}

@@ -6,6 +6,5 @@ failover  keeps one link open; `race` tries the endpoints
 urgency   what a slow reconnect would cost; `rest` spares members that are full
 link      one `websocket` to a member; `silence` notices that it has stopped answering
 dial      connects to a host; `visit` gives each of its addresses a turn
-version   follows the cluster version
 cluster   binds a session to one cluster (pure)
 """

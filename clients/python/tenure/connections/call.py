@@ -33,7 +33,6 @@ from ..runtime.clock import MS, SECOND, Clock
 from .failover import Links, pause, waiter_pause
 from .hedge import HEDGE_DELAY_MAX, SLOW_HEDGE_DELAY_DEFAULT
 from .link import Link, Reply
-from .version import DIRECT_SINCE, SCHEDULES_SINCE
 
 #: The shortest ttl that a namespace can allow, in seconds. A call with a shorter one is refused, so
 #: its answer is not urgent.
@@ -212,9 +211,9 @@ class Call:
 
     # How long the member may delay the next attempt, so that it shares a log entry with others. The
     # delay is at most a quarter of the hedge delay, and of the time to its deadline.
-    def _allowed_delay_ms(self, link: Link, now: int) -> int:
+    def _allowed_delay_ms(self, now: int) -> int:
         is_first = self.frame is None
-        if not (self._is_keep_alive and is_first and link.offers_keep_alive_delay):
+        if not (self._is_keep_alive and is_first):
             return 0
         ttl_ms: int = self.body["ttl_ms"]
         if (self._ends or NEVER) - now < ttl_ms * MS // 2:
@@ -244,11 +243,9 @@ class Call:
         # Read the clock before sending, because belief counts from this time.
         sent_at = self._clock.now()
         body, not_after = self._timed(sent_at)
-        if self.verb != "acquire" or self._links.version.number < SCHEDULES_SINCE:
-            body.pop("standby", None)  # The member would refuse the field.
-        if self.verb == "acquire" and self._links.version.number >= DIRECT_SINCE:
+        if self.verb == "acquire":
             body["direct"] = True
-        if delay_ms := self._allowed_delay_ms(link, sent_at):
+        if delay_ms := self._allowed_delay_ms(sent_at):
             body["patience_ms"] = delay_ms
         first, self._first = self._first, None
         if first is not None:

@@ -68,10 +68,14 @@ class Channel:
         """Sends a call with the default deadline, and returns its response."""
         return (await self.call(verb, body).run())[0]
 
+    async def connected(self, ends: int | None) -> None:
+        """Waits for a connection. Raises Unavailable at `ends`."""
+        await self.call("hello", {}, ends=ends).link()
+
     async def default_holder(self, ends: int | None) -> str:
         """The credential's holder name, which needs a connection, or else a generated one."""
         if not self.links.has_connected:
-            await self.call("hello", {}, ends=ends).link()
+            await self.connected(ends)
         return self.holder
 
     @property

@@ -27,7 +27,6 @@ from .link import CredentialRejected, Link, MemberNotReady
 from .race import race
 from .rest import Rest
 from .urgency import Urgency
-from .version import ClusterVersion
 from .visit import Visit
 
 CONNECT_SECONDS_MAX = 2.0
@@ -100,7 +99,6 @@ class Links:
         self.rejection_listeners: set[Callable[[TenureError], None]] = set()
         #: The only holder name that the credential may use, if a member has named one.
         self.holder: str | None = None
-        self.version = ClusterVersion()
         self._resolver = Resolver()
         self.responses = ResponseTimes()
         self.urgency = Urgency(at_stake)
@@ -457,12 +455,9 @@ class Links:
         self._current, self._at = link, address
         self.holder = link.welcome.get("holder")
         if followed:
-            self.version.number = 0
             # Late responses from the previous cluster are not valid in this one.
             for left in self._left:
                 left.lose("the session has moved to another cluster")
-        self.version.learn(link.welcome)
-        self._start("version", lambda: self.version.follow(lambda: self._current))
         if tokens := self._credentials.tokens:
             self._start("token", lambda: self._follow_token(tokens))
         if self._endpoint_file is not None:

@@ -111,10 +111,6 @@ class Link:
         self.away_reason = ""
         #: The member's answer to `hello`.
         self.welcome: dict[str, Any] = {}
-        #: Whether the member accepts `patience_ms` in an extend. Older ones refuse the field.
-        self.offers_keep_alive_delay = (
-            socket.response is not None and "tenure-patience" in socket.response.headers
-        )
 
     @staticmethod
     async def open(

@@ -256,8 +256,7 @@ class Worker:
                 "shards", **pool, holder=self._holder, slots=self._options.count
             )
         except Refused as refusal:
-            cause = "upgrade all members" if refusal.code == "not_found" else refusal.code
-            self._warn([f"the shards of {pool['name']!r} are not balanced: {cause}"])
+            self._warn([f"the shards of {pool['name']!r} are not balanced: {refusal.code}"])
             return POLL_SECONDS
         except TenureError:
             return POLL_SECONDS

@@ -6,7 +6,6 @@ The claimer also knows the session's guards, and so detects nested holds.
 import contextlib
 import logging
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from ..belief import Belief
 from ..connections.call import SentAttempt
@@ -127,7 +126,6 @@ class Claimer:
         body: Fields,
         ends: int | None,
         first: SentAttempt | None = None,
-        **timing: Any,
     ) -> tuple[Fields, int]:
         """Sends a new claim or acquire, with a new seq, for keys that have the same instance."""
         body = body | {"instance": str(keys[0].instance), "seq": str(self.channel.next_seq())}
@@ -135,8 +133,7 @@ class Claimer:
             timeout_ms = round((self.channel.until(ends) - WAIT_SLACK) * 1_000)
             body["timeout_ms"] = max(0, min(timeout_ms, TIMEOUT_MS_MAX))
         body = first.body if first else body
-        timing = timing or {"ttl": body["ttl_ms"] / 1_000}
-        call = self.channel.call(verb, body, ends=ends, first=first, **timing)
+        call = self.channel.call(verb, body, ends=ends, first=first, ttl=body["ttl_ms"] / 1_000)
         try:
             return await call.run(self.channel.next_seq)
         except Refused as no:
@@ -148,7 +145,7 @@ class Claimer:
                 key.asked = body
                 key.loose = max(key.loose, call.loose)
         # The caller's timeout is longer than the server's limit.
-        return await self.send(keys, verb, body, ends, **timing)
+        return await self.send(keys, verb, body, ends)
 
     def _held(self, namespace: str, name: str) -> list[Guard]:
         self.adopt_young((namespace, name))
@@ -238,12 +235,8 @@ class Claimer:
         until = self.channel.after(max(window, ttl))
         until = until if ends is None else min(until, ends)
         try:
-            if request.value is not None and request.slots is None:
-                # A grant from the queue has no value yet. A claim sets it on every cluster version.
-                grant, sent_at = await self.send([key], "claim", request.body(), until, **timing)
-            else:
-                body = key.body(token) | {"ttl_ms": request.ttl_ms, "value": request.value}
-                grant, sent_at = await self.channel.call("extend", body, ends=until, **timing).run()
+            body = key.body(token) | {"ttl_ms": request.ttl_ms, "value": request.value}
+            grant, sent_at = await self.channel.call("extend", body, ends=until, **timing).run()
         except Refused as no:
             if no.code not in TOO_LATE:
                 raise

@@ -377,7 +377,6 @@ class Grant:
 
 def cooldown_fields(ms: int) -> Fields:
     """The fields that give a release this cooldown."""
-    # A server before cluster version 3 rejects the field, even if it is 0.
     return {"cooldown_ms": ms} if ms else {}
 
 

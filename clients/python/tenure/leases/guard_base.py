@@ -196,10 +196,6 @@ class Holding:
         """Whether a release has anything left to do. Thread-safe."""
         return any(grant.lost() is None or grant.awaits_work() for grant in self._grants)
 
-    def _release_fields(self, _error: BaseException | None) -> Fields:
-        """Further fields for the release after a block that ended with this exception."""
-        return {}
-
     def _own_blocks(self) -> list[Block]:
         return [block for block in blocks.enclosing(self._grants[0]) if block in self._blocks]
 
@@ -231,20 +227,16 @@ class Holding:
                 grant.tasks.remove(block.task)
         return block
 
-    async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
+    async def _finish(self, block: Block, _error: BaseException | None) -> TenureError | None:
         """Releases the grants, unless the block is an inner one. Returns the loss, if any."""
         if not block.releases:
             return self._error() if self._is_finished else self._loss()
         self._is_finished = True
-        fields = self._release_fields(error)
-        for grant, failure in await self._give_up("release", fields):
+        # A failed release does no harm: the grant ends at its ttl.
+        for grant, failure in await self._give_up("release", {}):
             problem = failure.problem if isinstance(failure, Refused) else None
             if lost := reported_loss(grant.belief.token, problem):
                 return grant.error(lost)
-            # Without a cooldown, a failed release does no harm: the grant ends at its ttl.
-            if fields:
-                message = "the job %r ran, but may run again, because its release failed: %s"
-                _log.warning(message, grant.key.name, failure)
         return self._loss()
 
     async def _give_up(self, verb: str, fields: Fields) -> list[tuple[Grant, TenureError]]:

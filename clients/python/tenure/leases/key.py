@@ -24,7 +24,6 @@ from dataclasses import dataclass, field
 
 from ..configuration.arguments import random_instance
 from ..configuration.mistakes import warn_once
-from ..configuration.spelling import composed
 from ..connections.call import Abandoned, Call
 from ..connections.channel import Channel
 from ..outcome import GONE, Refused, TenureError, Unavailable, Verdict, judge
@@ -223,7 +222,7 @@ class Keys:
             key.loose = 0
             # The grant may belong to another instance of the same holder. The cluster then refuses
             # the release, which names our instance.
-            held = composed((lease or {}).get("held", {}))
+            held = (lease or {}).get("held", {})
             release = key.body(held["token"]) if held.get("holder") == key.holder else None
         self._forget(key)
 

@@ -18,8 +18,6 @@ from .request import Request
 
 #: Refusals of a claim after which waiting can help.
 BUSY = frozenset(("held", "queued", "cooldown", "ending"))
-#: How clusters before version 3 refuse a claim of several names. Waiting works there too.
-UNSUPPORTED = frozenset(("version", "bad_request"))
 
 
 async def claim_all(claimer: Claimer, requests: list[Request], ends: int) -> Guards:
@@ -63,7 +61,7 @@ async def hold_all(claimer: Claimer, requests: list[Request], timeout_at: int | 
     try:
         return await claim_all(claimer, requests, channel.after(within))
     except Refused as no:
-        if no.code not in BUSY | UNSUPPORTED:
+        if no.code not in BUSY:
             raise
     except Unavailable, Unknown:
         if timeout_at is not None and not channel.until(timeout_at):

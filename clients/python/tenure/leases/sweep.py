@@ -6,7 +6,6 @@ The cleanup of `key.py` first waits until no attempt can take effect, which is t
 import asyncio
 import contextlib
 
-from ..configuration.spelling import composed
 from ..connections.channel import Channel
 from ..outcome import Refused, TenureError
 from ..results import Lease
@@ -43,7 +42,7 @@ async def _find_grant(channel: Channel, key: Key) -> dict[str, int]:
         # A read can overtake a grant that still waits for its place in the log.
         await timers.sleep(REREAD_SECONDS)
         held = Lease(await channel.ask("get", **lease)).held
-    return {key.name: held.token} if held and composed(held)["holder"] == key.holder else {}
+    return {key.name: held.token} if held and held.holder == key.holder else {}
 
 
 async def _find_slots(channel: Channel, key: Key) -> dict[str, int]:

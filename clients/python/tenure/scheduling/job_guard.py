@@ -15,13 +15,10 @@ from ..belief import Lost
 from ..guard import Guard
 from ..leases import blocks
 from ..leases.blocks import Block
-from ..leases.grant import Grant, cooldown_fields
+from ..leases.grant import Grant
 from ..outcome import Interrupted, LeaseLost, TenureError
-from ..results import Fields
 from ..runtime import timers
-from ..runtime.clock import SECOND
 from ..runtime.signals import is_clean_exit
-from .period import Period
 from .sigterm_watch import SigtermWatch
 
 _CANCELLED = "a signal or its caller cancelled it"
@@ -63,18 +60,17 @@ class JobGuard(Guard):
 
     async def _end_job(self, error: BaseException | None) -> TenureError | None:
         """Ends a job that has raised `error`, if any. Returns what its caller must learn."""
-        await self._end("release", self._release_fields(error))
-        return self._loss()
+        raise NotImplementedError
 
     async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
         if not block.releases:
             return await super()._finish(block, error)
         self._check_task()
-        return await self._finish_job(block, error) or self._received_error()
+        return await self._finish_job(error) or self._received_error()
 
-    async def _finish_job(self, block: Block, error: BaseException | None) -> TenureError | None:
+    async def _finish_job(self, error: BaseException | None) -> TenureError | None:
         """Ends the job at the end of its outermost block."""
-        return await super()._finish(block, error)
+        raise NotImplementedError
 
     def _limit_time(self, max_time: float) -> None:
         """Stops the job `max_time` seconds from now."""
@@ -166,19 +162,3 @@ class JobGuard(Guard):
         task = asyncio.current_task() if self._tasks else None  # A thread has no loop.
         if task in self._tasks and task.cancelling() > self._tasks[task]:
             self._note_cancellation()
-
-
-class PeriodGuard(JobGuard):
-    """The guard of `once`. The period counts from its creation."""
-
-    def __init__(self, grant: Grant, period: Period) -> None:
-        super().__init__(grant)
-        self._period = period
-        grant.is_job = True
-
-    def _release_fields(self, error: BaseException | None) -> Fields:
-        # A cancelled or interrupted job has not failed, so it never counts.
-        counts = error is None or (self._period.count_failures and isinstance(error, Exception))
-        if self._received or not counts:
-            return {}
-        return cooldown_fields(self._period.cooldown_ms(int(self.held_for() * SECOND)))

@@ -2,93 +2,19 @@
 
 An occurrence is one scheduled run of a job, and its key names it, such as `2026-12-26`. Its marker
 is the lease `NAME/for/KEY`. The occurrence is done while a release keeps the marker in a cooldown.
-
-The wall clock only names an occurrence. It decides nothing about leases.
 """
 
-import re
 import shlex
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from unicodedata import normalize
 
 from ..configuration.arguments import Duration, cooldown_ms, seconds
-from .zone import check_zone
 
 DAY_SECONDS = 86_400
-#: The units of the local calendar: the length in seconds, and the format of the key.
-CALENDAR = {
-    "day": (DAY_SECONDS, "%Y-%m-%d"),
-    "week": (7 * DAY_SECONDS, "%G-W%V"),
-    "month": (31 * DAY_SECONDS, "%Y-%m"),
-}
-#: The durations that have a name, in seconds.
-DURATIONS = {"hour": 3_600, "minute": 60}
-#: A timer may fire early, so a key is that of a slightly later instant.
-LOOK_AHEAD_MS_MAX = 2_000
 NAME_BYTES_MAX = 256
-#: The defaults of `remember`, in seconds: for `once_for`, and the least for `once_each`.
-REMEMBER_KEY_SECONDS, REMEMBER_UNIT_SECONDS_MIN = 30 * DAY_SECONDS, 3_600
-
-
-@dataclass(frozen=True)
-class Unit:
-    """The interval of a schedule."""
-
-    seconds: int
-    #: The format of a key of the local calendar. None for a duration, which counts in UTC.
-    calendar_format: str | None = None
-
-    @staticmethod
-    def of(unit: str | Duration) -> Unit:
-        """From the argument of a call."""
-        if isinstance(unit, str):
-            if unit.lower() in CALENDAR:
-                return Unit(*CALENDAR[unit.lower()])
-            if unit.lower() in DURATIONS:
-                return Unit(DURATIONS[unit.lower()])
-        elif (length := seconds("unit", unit)) >= 1 and length % 1 == DAY_SECONDS % length == 0:
-            return Unit(int(length))
-        raise ValueError(
-            f'unit is {unit!r}: give "minute", "hour", "day", "week", "month", or a number of '
-            "whole seconds that divides 24 hours, such as 900"
-        )
-
-    @property
-    def remember_seconds(self) -> int:
-        """The default of `remember`."""
-        return max(10 * self.seconds, REMEMBER_UNIT_SECONDS_MIN)
-
-    def key(self, unix_ms: int) -> str:
-        """The key of a call that starts at this instant."""
-        instant = (unix_ms + min(self.seconds * 1_000 // 100, LOOK_AHEAD_MS_MAX)) // 1_000
-        if self.calendar_format is not None:
-            return datetime.fromtimestamp(instant).strftime(self.calendar_format)
-        start = datetime.fromtimestamp(instant - instant % self.seconds, UTC)
-        return start.strftime("%Y-%m-%dT%H:%M:%SZ" if self.seconds % 60 else "%Y-%m-%dT%H:%MZ")
-
-    def is_foreign(self, key: str, near: str) -> bool:
-        """Whether only another duration produces `key`, less than one unit from our key `near`."""
-        if not re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?Z", key):
-            return False
-        try:
-            apart = datetime.fromisoformat(key) - datetime.fromisoformat(near)
-        except ValueError:
-            return False
-        return key != near and abs(apart.total_seconds()) < self.seconds
-
-
-def occurrence_key(unit: str | Duration, at: datetime | float) -> str:
-    """The key that `once_each` uses for this unit if it starts at this instant, which is a datetime
-    or Unix seconds. Days, weeks and months are those of the process's time zone (`TZ`)."""
-    unix_seconds = at.timestamp() if isinstance(at, datetime) else at
-    if isinstance(unix_seconds, bool) or not isinstance(unix_seconds, int | float):
-        raise TypeError(f"at is {at!r}: give a datetime, or Unix seconds such as time.time()")
-    interval = Unit.of(unit)
-    if interval.calendar_format is not None:
-        check_zone()
-    return interval.key(round(unix_seconds * 1_000_000) // 1_000)
+#: The default of `remember`.
+REMEMBER_SECONDS = 30 * DAY_SECONDS
 
 
 @dataclass(frozen=True)
@@ -106,8 +32,6 @@ class Occurrence:
     count_failures: bool
     #: The fields `cron` and `zone` of the reports, if the job has a schedule.
     schedule: dict[str, str] = field(default_factory=dict)
-    #: Whether the key is one of `once_each`.
-    is_once_each: bool = False
     #: The limit on the run's time, in seconds.
     max_time: float | None = None
     #: The limit on the failed attempts of all processes together.

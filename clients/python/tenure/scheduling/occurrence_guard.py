@@ -12,8 +12,6 @@ import logging
 from typing import NamedTuple
 
 from ..connections.call import DEADLINE_SECONDS
-from ..connections.version import PLANS_SINCE, SCHEDULES_SINCE
-from ..leases.blocks import Block
 from ..leases.grant import Grant, cooldown_fields, refusal_of, reported_loss
 from ..outcome import TenureError, Unknown, explained
 from ..results import Fields
@@ -74,10 +72,9 @@ class OccurrenceGuard(JobGuard):
     def _needs_ending(self) -> bool:
         return not self._is_concluded and not self._channel.links.closed
 
-    async def _finish_job(self, _block: Block, error: BaseException | None) -> TenureError | None:
+    async def _finish_job(self, error: BaseException | None) -> TenureError | None:
         self._is_finished = True
         if isinstance(error, Exception) and not self._is_concluded:
-            # A later call of `once_each` may get the next key, and use up that occurrence.
             is_marked = self._rules.at_most_once or self._rules.count_failures
             error.add_note(self._rules.how_to_repeat(is_marked))
         return await self._end_job(error)
@@ -121,7 +118,7 @@ class OccurrenceGuard(JobGuard):
         self._is_concluded = True
         self._warn_of_overrun()
         is_failure = end.outcome in ("failed", "timed_out") and not cooldown_ms
-        if is_failure and self._channel.links.version.number >= PLANS_SINCE:
+        if is_failure:
             reporting = self._report_end(end)
             first = self._marker.give_up("release", {}, after=reporting)
         else:
@@ -142,7 +139,7 @@ class OccurrenceGuard(JobGuard):
         ended = self._error()
         lost = self._received or (ended.lost if ended else self._grant.belief.doom)
         if outcome == "terminated" and lost:
-            if lost.why == "timed_out" and self._channel.links.version.number >= SCHEDULES_SINCE:
+            if lost.why == "timed_out":
                 outcome = "timed_out"
             return EndReport(outcome, reasons.of_interruption(lost, self._rules.max_time_ms))
         if error is None:

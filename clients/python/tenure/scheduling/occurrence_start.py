@@ -15,18 +15,16 @@ import contextlib
 import sys
 from dataclasses import replace
 
-from ..connections.call import NEVER
+from ..connections.call import DEADLINE_SECONDS, NEVER
 from ..connections.channel import Channel
-from ..connections.version import SCHEDULES_SINCE
 from ..guard import Guard, Guards
 from ..leases.claimer import Claimer
 from ..leases.grant import Grant, refusal_of
 from ..leases.request import Request
-from ..outcome import Done, Refused, TenureError, Unavailable, Unknown, explained
+from ..outcome import BadCall, Done, Refused, TenureError, Unavailable, Unknown, explained
 from ..results import Fields, Lease
 from ..runtime import timers
 from ..runtime.cancel import CancelScope
-from .checks import check_limit
 from .occurrence import Occurrence
 from .occurrence_guard import OccurrenceGuard
 from .report import attempt_fields, report
@@ -64,10 +62,10 @@ async def _try_to_start(
     try:
         with CancelScope() as scope:
             marker._grant.listeners.append(scope.cancel)
-            await check_limit(claimer.channel, request, "remember", occurrence.remember_ms, ends)
+            await _check_limit(claimer.channel, request, occurrence.remember_ms, ends)
             lease = await _hold(claimer, request, ends)
             if not isinstance(lease, Guard):
-                raise _mixed_with_once(request.name, lease)
+                raise _in_cooldown(request.name, lease)
             held.append(lease)
             lease._grant.listeners.append(scope.cancel)
             if occurrence.may_start and not await occurrence.may_start(occurrence.key):
@@ -82,7 +80,7 @@ async def _try_to_start(
         is_ready = True
         return guard
     except TenureError as error:
-        if _is_timed_out(error) and claimer.channel.links.version.number >= SCHEDULES_SINCE:
+        if _is_timed_out(error):
             end = {"outcome": "wait_timed_out", "ran_ms": 0}
             await report(marker._grant, occurrence, attempt_fields(occurrence) | end)
         raise
@@ -108,6 +106,24 @@ async def _hold_marker(
     return marker
 
 
+async def _check_limit(channel: Channel, request: Request, remember_ms: int, wait_end: int) -> None:
+    """Raises BadCall if the namespace forbids the marker's cooldown. A job whose release is refused
+    would run again on the next machine."""
+    # An overloaded member rejects reads first, so try for as long as the caller would wait.
+    ends = max(wait_end, channel.after(DEADLINE_SECONDS))
+    body = {"namespace": request.namespace, "name": request.name}
+    lease, _ = await channel.call("get", body, ends=ends).run()
+    limit_ms = lease.get("release_cooldown_ms_max")
+    if limit_ms is not None and remember_ms > limit_ms:
+        message = (
+            f"remember is {remember_ms / 1_000:.12g} s, but namespace {request.namespace!r} "
+            f"limits the cooldown of a release to {limit_ms / 1_000:.12g} s. The job has not "
+            "started; pass a shorter `remember`, or raise the limit with "
+            "`tenure namespace set --release-cooldown-max`"
+        )
+        raise BadCall({"code": "bad_ttl", "message": message, "field": "remember"})
+
+
 def _is_timed_out(error: TenureError) -> bool:
     return (refusal_of(error) or {}).get("code") == "still_held"
 
@@ -131,12 +147,11 @@ async def _hold(claimer: Claimer, request: Request, ends: int) -> Guard | Fields
         await timers.sleep(min(COOLDOWN_POLL_SECONDS, channel.until(ends)))
 
 
-def _mixed_with_once(name: str, problem: Fields) -> Refused:
+def _in_cooldown(name: str, problem: Fields) -> Refused:
     message = (
         f"the job's own lease {name!r} is in a cooldown for another "
-        f"{problem.get('remaining_ms', 0) / 1_000:.12g} s, as after `once` or `tenure run "
-        "--once-per`. The job has not started, and the occurrence is not done; use named "
-        "occurrences on every machine, and revoke that lease with `now` to end its cooldown"
+        f"{problem.get('remaining_ms', 0) / 1_000:.12g} s. The job has not started, and the "
+        "occurrence is not done; revoke that lease with `now` to end its cooldown"
     )
     return Refused(problem | {"message": message})
 

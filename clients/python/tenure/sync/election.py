@@ -37,9 +37,8 @@ class Election:
         self.name = inner.name
 
     def campaign(self, value: str | None = None, *, timeout: Duration | None = None) -> Guard:
-        """An older call: use `lead` instead, which also cancels the work after a loss.
-
-        Waits until this candidate leads, and publishes `value`, or else that of the election."""
+        """Waits until this candidate leads, and publishes `value`, or else that of the election.
+        Prefer `lead`, which also cancels the work after a loss."""
         earlier = self._inner._own.guard
 
         def discard(won: guard.Guard) -> None:

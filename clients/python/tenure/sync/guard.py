@@ -228,7 +228,7 @@ class Guard(Holding):
         #: The fencing token, and the number of the slot if the lease came from a pool.
         self.token, self.slot = inner.token, inner.slot
         self.instance = inner.instance
-        #: The key of the occurrence, if the guard came from `schedule`, `once_each` or `once_for`.
+        #: The key of the occurrence, if the guard came from `schedule` or `once_for`.
         self.occurrence = inner.occurrence
         #: The scheduled time in UTC, if the guard came from `schedule`.
         self.scheduled_at = inner.scheduled_at
@@ -304,7 +304,7 @@ def _cancellations() -> int:
 
 
 def check_result[Result](result: Result) -> Result:
-    """Rejects a coroutine. Otherwise `once` would record a job as done that has never started."""
+    """Rejects a coroutine. Otherwise a job that has never started would count as done."""
     if inspect.iscoroutine(result):
         result.close()
         raise TypeError(

@@ -162,8 +162,6 @@ class Session:
 
     hold = _wrapped(session.Session.hold, _wrap_guard, short_verb="acquire")
     claim = _wrapped(session.Session.claim, _wrap_guard, short_verb="claim")
-    once = _wrapped(session.Session.once, _wrap_guard, connects=False)
-    once_each = _wrapped(session.Session.once_each, _wrap_guard, connects=False)
     once_for = _wrapped(session.Session.once_for, _wrap_guard, connects=False)
     hold_all = _wrapped(session.Session.hold_all, _wrap_guards)
     claim_all = _wrapped(session.Session.claim_all, _wrap_guards)

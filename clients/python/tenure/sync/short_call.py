@@ -7,7 +7,6 @@ from ..belief import Belief
 from ..configuration import kit
 from ..configuration.arguments import seconds
 from ..connections.call import DEADLINE_MS_MAX, DEADLINE_SECONDS, SentAttempt
-from ..connections.version import DIRECT_SINCE
 from ..guard import Guard
 from ..leases import blocks
 from ..leases.claimer import TIMEOUT_MS_MAX, WAIT_SLACK
@@ -44,10 +43,8 @@ def prepare(locks: ShortLocks, verb: str, name: object, options: Fields) -> Take
     holder = channel.holder if holder is None else holder
     namespace = session._namespace(options.get("namespace"))
     request = Request.of(namespace, name, ttl, value, options.get("owned", True), holder)
-    # In an old cluster, the confirming extend cannot set a value.
-    needs_claim = value is not None and channel.links.version.number < DIRECT_SINCE
     is_replaced_by_test = kit.running and session._claimer is not locks.claimer
-    if request.ttl_ms < TTL_MS_MIN or needs_claim or is_replaced_by_test:
+    if request.ttl_ms < TTL_MS_MIN or is_replaced_by_test:
         return None
     return Take(locks, verb, request, options)
 
@@ -77,7 +74,7 @@ class Take:
             timeout = seconds("timeout", options["timeout"])
             self._ends = channel.after(timeout + WAIT_SLACK)
             self._body["timeout_ms"] = max(1, min(round(timeout * 1_000), TIMEOUT_MS_MAX))
-        if verb == "acquire" and channel.links.version.number >= DIRECT_SINCE:
+        if verb == "acquire":
             self._extra["direct"] = True
 
     def begin(self) -> Guard | None:

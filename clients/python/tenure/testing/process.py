@@ -53,8 +53,8 @@ class ServerProcess:
             if not line.startswith(_READY):
                 log.seek(0)
                 raise RuntimeError(
-                    f"`{binary} test-server` did not start; check that its version has this "
-                    f"command. It printed: {(line + log.read()).strip() or 'nothing'}"
+                    f"`{binary} test-server` did not start. "
+                    f"It printed: {(line + log.read()).strip() or 'nothing'}"
                 )
             self._cleanup = stack.pop_all()
         #: `127.0.0.1:PORT`, for `connect`.
