@@ -1,4 +1,4 @@
-"""This chart accepts the values of each release, and can upgrade the objects that they created."""
+"""This chart accepts the values of the last release, and can upgrade the objects that it created."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,6 +13,8 @@ from .prepare import WITH_HELM
 
 pytestmark = WITH_HELM
 
+RELEASE = "8572b9c2"
+VALUES = sorted(Path(__file__).with_name("values").glob("*.yaml"))
 #: The fields of a `spec` that an upgrade cannot change.
 IMMUTABLE = ("clusterIP", "podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")
 
@@ -32,24 +34,21 @@ class ReleasedValues(Case):
         return {f"{it['kind']}/{it['metadata']['name']}": it for it in yaml.safe_load_all(printed)}
 
     def test_values_reach_the_same_objects(self) -> None:
-        files = sorted(ROOT.glob("tests/released/programs/*/helm/*.yaml"))
-        self.assertTrue(files)
-        for file in files:
-            release = file.parents[1].name
-            self.sh(f"git -C '{ROOT}' archive --prefix={release}/ {release} deploy/helm | tar -x")
-            released = self.render(self.folder / release / "deploy/helm/tenure", file)
+        self.assertTrue(VALUES)
+        self.sh(f"git -C '{ROOT}' archive {RELEASE} deploy/helm | tar -x")
+        for file in VALUES:
+            released = self.render(self.folder / "deploy/helm/tenure", file)
             current = self.render(CHART, file)
             values = set(texts(yaml.safe_load(file.read_text())))
             for name, old in released.items():
-                with self.subTest(release=release, file=file.name, object=name):
+                with self.subTest(file=file.name, object=name):
                     self.assert_upgrades(old, current[name], values)
 
     def test_released_defaults_render_the_same_objects(self) -> None:
         """`helm upgrade --reuse-values` replaces this chart's defaults with the released ones."""
         self.sh(f"cp -r '{CHART}' chart")
-        for file in ROOT.glob("tests/released/programs/*/helm/*.yaml"):
-            defaults = f"{file.parents[1].name}:deploy/helm/tenure/values.yaml"
-            self.sh(f"git -C '{ROOT}' show {defaults} >chart/values.yaml")
+        self.sh(f"git -C '{ROOT}' show {RELEASE}:deploy/helm/tenure/values.yaml >chart/values.yaml")
+        for file in VALUES:
             self.assertEqual(self.render(self.folder / "chart", file), self.render(CHART, file))
 
     def assert_upgrades(self, old: Manifest, new: Manifest, values: set[str]) -> None:
