@@ -2,16 +2,14 @@
 
 import contextlib
 
-from rig import TENURE_BIN, Tenure, until
+from rig import Tenure, until
 
 from .judge import Json, Run
 
 
 class Cluster(Tenure):
-    def __init__(
-        self, stack: contextlib.ExitStack, *, on_postgres: bool = False, binary: str = TENURE_BIN
-    ) -> None:
-        super().__init__(stack, size=3, on_postgres=on_postgres, program=[binary])
+    def __init__(self, stack: contextlib.ExitStack, *, on_postgres: bool = False) -> None:
+        super().__init__(stack, size=3, on_postgres=on_postgres)
         self.addresses = [member.address for member in self.members]
 
     def waiters(self, prefix: str) -> int:

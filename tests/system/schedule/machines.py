@@ -61,11 +61,7 @@ class Machines:
     def advance(self, machine: Machine, reading: datetime) -> None:
         """Lets time pass until the machine's clock shows `reading`, unless it is already later."""
         if reading.timestamp() > self.now(machine):
-            self.set(machine, reading)
-
-    def set(self, machine: Machine, reading: datetime) -> None:
-        """Moves all clocks, forward or back, so that the machine's shows `reading`."""
-        self._set_offset(self._offset + reading.timestamp() - self.now(machine))
+            self._set_offset(self._offset + reading.timestamp() - self.now(machine))
 
     def _set_offset(self, seconds: float) -> None:
         self._offset = seconds

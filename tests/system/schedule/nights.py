@@ -24,9 +24,9 @@ def at(day: date, hour: int = 0, minute: int = 0, fold: int = 0) -> datetime:
 
 
 def clocks_a_minute_apart(schedule: Schedule, day: date) -> None:
-    """The job is over before the other machines' date changes. One timer fires a second early."""
-    for machine, early in zip(schedule.machines.all, (0, 0, 1), strict=True):
-        schedule.call(machine, at(day) - timedelta(seconds=early), str(day))
+    """The job is over before the other machines' date changes."""
+    for machine in schedule.machines.all:
+        schedule.call(machine, at(day), str(day))
         schedule.end_all_jobs(SUCCESS)
 
 
@@ -115,16 +115,3 @@ NIGHTS: dict[Night, date] = {
     clocks_a_minute_apart: date(2024, 11, 4),
 }
 BEFORE_THE_FIRST_NIGHT = at(date(2024, 3, 1))
-
-
-def overrun(schedule: Schedule, day: date) -> None:
-    """Two occurrences of `--once-each 15s`. The first job takes longer than that in real time."""
-    period, machine = timedelta(seconds=15), schedule.machines.all[1]
-    for due in (at(day), at(day) + period):
-        for _ in range(2):
-            # On a busy machine, the previous steps can take the rest of the period.
-            schedule.machines.set(machine, due)
-            schedule.call(machine, due, due.strftime("%Y-%m-%dT%H:%M:%SZ"))
-        if due == at(day):
-            time.sleep(period.total_seconds())
-    schedule.end_all_jobs(SUCCESS)

@@ -3,16 +3,10 @@
 from dataclasses import dataclass
 
 from .judge import Overlap, SecondRun, Skipped, WrongKey
-from .nights import (
-    Night,
-    clocks_a_minute_apart,
-    job_longer_than_a_day,
-    late_retry,
-    summer_time_begins,
-)
+from .nights import Night, clocks_a_minute_apart, job_longer_than_a_day, late_retry
 from .schedule import Schedule
 
-DAILY = ["--once-each", "day"]
+DAILY = ['--once-for="$(date +%F)"']
 
 
 class OwnLeaseEachDay(Schedule):
@@ -42,8 +36,8 @@ class Bug:
 
 BUGS = [
     Bug("no-marker", [], [clocks_a_minute_apart], SecondRun),
-    Bug("spacing", ["--once-per", "24h"], [late_retry, summer_time_begins], Skipped),
-    Bug("utc", ["--once-each", "24h"], [late_retry], WrongKey),
+    Bug("no-retry", [*DAILY, "--at-most-once"], [late_retry], Skipped),
+    Bug("utc", ['--once-for="$(date -u +%F)"'], [late_retry], WrongKey),
     Bug("own-lease", DAILY, [job_longer_than_a_day], Overlap, OwnLeaseEachDay),
     Bug("restarted", DAILY, [late_retry], SecondRun, FlagForgotten, at_most_once=True),
 ]

@@ -79,8 +79,9 @@ class Schedule:
         """Starts a caller when the machine's clock shows `at`. `flags` replace the schedule's."""
         self.machines.advance(machine, at)
         number = len(self.callers)
-        options = self.options(list(flags) or self.flags)
-        command = [TENURE_BIN, "run", *options, self.lease_of(due), "--", *JOB]
+        # The shell expands the flags, as in a crontab.
+        line = f'exec "$0" run {" ".join(self.options(list(flags) or self.flags))} "$@"'
+        command = ["sh", "-c", line, TENURE_BIN, self.lease_of(due), "--", *JOB]
         variables = os.environ | machine.variables | self.journal.variables(number, due)
         log = self.journal.folder / f"{number:02}-{machine.name}-{due}.log"
         with log.open("wb") as output:

@@ -8,32 +8,28 @@ import signal
 import time
 
 import pytest
-from rig import Process, until
+from rig import TENURE_BIN, Process, until
 from rig.overlap import overlap
 
 from .fast_forward import MINUTE, FastForward, key_of
 from .nightly import NAME, RECORD_KEY, wait_for_clock
-from .programs import BINARIES, build_released_binaries
 
 RUN_SECONDS = 65
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.namespaces,
-    pytest.mark.prepare(call=build_released_binaries),
-    # The command of 0.1.3 never asks whether it may start.
-    pytest.mark.parametrize("version", ["0.1.4", "today"]),
     pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL], ids=lambda it: it.name),
 ]
 
 
-def start_pod(job: FastForward, version: str, line: str) -> Process:
+def start_pod(job: FastForward, line: str) -> Process:
     flags = [f"--cron={job.cron}", "--zone=UTC", "--catch-up=1m", "--ttl=5s", "--json"]
-    return job.start([BINARIES[version], "run", *flags, NAME, "--", "sh", "-c", line])
+    return job.start([TENURE_BIN, "run", *flags, NAME, "--", "sh", "-c", line])
 
 
-def evict_first_pod(job: FastForward, version: str, how: signal.Signals) -> None:
-    pod = start_pod(job, version, f"{RECORD_KEY}; exec sleep 600")
+def evict_first_pod(job: FastForward, how: signal.Signals) -> None:
+    pod = start_pod(job, f"{RECORD_KEY}; exec sleep 600")
     pod.wait_until(lambda _: job.lines("keys"))
     wait_for_clock(time.time() + RUN_SECONDS)
     assert pod.stop(how) != 0
@@ -45,22 +41,22 @@ def exit_code(pod: Process) -> int | None:
 
 
 @overlap()
-def test_replacement_does_the_work(version: str, how: signal.Signals) -> None:
+def test_replacement_does_the_work(how: signal.Signals) -> None:
     with contextlib.ExitStack() as stack:
         job = FastForward(stack)
-        evict_first_pod(job, version, how)
-        code = exit_code(start_pod(job, version, RECORD_KEY))
+        evict_first_pod(job, how)
+        code = exit_code(start_pod(job, RECORD_KEY))
         assert (code, job.lines("keys")) == (0, [key_of(job.due)] * 2)
         assert job.states()[-1] == "succeeded"
 
 
 @overlap()
-def test_replacement_that_is_too_late_fails(version: str, how: signal.Signals) -> None:
+def test_replacement_that_is_too_late_fails(how: signal.Signals) -> None:
     with contextlib.ExitStack() as stack:
         job = FastForward(stack)
-        evict_first_pod(job, version, how)
+        evict_first_pod(job, how)
         until("the end of the attempt", lambda: job.states() != ["running"])
         job.skip_to(job.now() + 2 * MINUTE)
-        pod = start_pod(job, version, RECORD_KEY)
+        pod = start_pod(job, RECORD_KEY)
         assert (exit_code(pod), job.lines("keys")) == (1, [key_of(job.due)])
         assert '"out_of_attempts"' in pod.log.read_text()

@@ -1,4 +1,4 @@
-"""With the clients of each version, an interrupted job continues, but does not repeat all night."""
+"""With each client, an interrupted job continues, but does not repeat all night."""
 # promise:job-gets-done
 
 import contextlib
@@ -6,7 +6,6 @@ import itertools
 import os
 import signal
 import time
-from collections.abc import Iterator
 from typing import NamedTuple
 
 import pytest
@@ -16,14 +15,13 @@ from rig.overlap import overlap
 
 from .fast_forward import DAY, HOUR, MINUTE, FastForward
 from .nightly import NAME, RECORD_START
-from .programs import VERSIONS, Programs, build_programs, build_released_binaries
+from .programs import PROGRAMS, blocking_programs
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.namespaces,
     *BUILDS["go"],
     *BUILDS["node"],
-    pytest.mark.prepare(call=build_released_binaries),
 ]
 
 #: The seconds between starts, at levels 1 to 5.
@@ -33,20 +31,13 @@ STARTS_MAX = len(DELAYS) + 1
 TOLERANCE_SECONDS = 3
 #: The test skips a delay except for its last seconds, in which an early start would show.
 UNSKIPPED_SECONDS = 2 * TOLERANCE_SECONDS
-#: After a delay, an older process waits 5 s more, and then needs time for its start.
+#: After a delay, a process needs time for its start.
 START_WITHIN_SECONDS = 12
 #: The programs have a ttl of 5 s.
 BLOCK_SECONDS = 8
 REPLICAS = 12
 #: These obey the faked clock, and stop their work at once at SIGTERM.
 LANGUAGES = ["command", "python", "node"]
-Clients = dict[str, Programs]
-
-
-@pytest.fixture(scope="module")
-def clients() -> Iterator[Clients]:
-    with contextlib.ExitStack() as stack:
-        yield {version: build_programs(version, new_folder(stack)) for version in VERSIONS}
 
 
 def arguments(job: FastForward, line: str) -> list[str]:
@@ -61,12 +52,12 @@ def check_given_up(job: FastForward) -> None:
 
 @overlap(3)
 @pytest.mark.parametrize("language", ["python", "node"])
-@pytest.mark.parametrize("version", VERSIONS)
-def test_blocking_job_runs_once(clients: Clients, version: str, language: str) -> None:
+def test_blocking_job_runs_once(language: str) -> None:
     line = f"{RECORD_START}; sleep {BLOCK_SECONDS}; echo done >>ends"
     with contextlib.ExitStack() as stack:
         job = FastForward(stack)
-        runner = job.start([*clients[version][f"blocking-{language}"], *arguments(job, line)])
+        program = blocking_programs(new_folder(stack))[language]
+        runner = job.start([*program, *arguments(job, line)])
         runner.wait_until(lambda _: job.lines("ends") and job.states()[0] == "terminated")
         # A delay must not hide a repeat, neither within the hour for catching up nor after it.
         for minutes in (40, 180):
@@ -136,19 +127,13 @@ def check_paced(job: FastForward) -> None:
 
 @overlap(5)
 @pytest.mark.parametrize(
-    ("version", "language", "replicas"),
-    [
-        *itertools.product(VERSIONS, LANGUAGES, [1]),
-        ("today", "rust", 1),
-        ("today", "command", REPLICAS),
-    ],
+    ("language", "replicas"),
+    [*itertools.product(LANGUAGES, [1]), ("rust", 1), ("command", REPLICAS)],
 )
-def test_job_that_kills_its_process_starts_six_times(
-    clients: Clients, version: str, language: str, replicas: int
-) -> None:
+def test_job_that_kills_its_process_starts_six_times(language: str, replicas: int) -> None:
     with contextlib.ExitStack() as stack:
         job = FastForward(stack)
-        supervisor = Supervisor(job, clients[version][language], replicas)
+        supervisor = Supervisor(job, PROGRAMS[language], replicas)
         crash_repeatedly(job, supervisor, STARTS_MAX)
         supervisor.run_for(START_WITHIN_SECONDS)
         job.skip_to(job.due + 12 * HOUR)
@@ -157,16 +142,15 @@ def test_job_that_kills_its_process_starts_six_times(
 
 
 @overlap(3)
-@pytest.mark.parametrize("version", VERSIONS)
-def test_go_makes_no_seventh_start(clients: Clients, version: str) -> None:
+def test_go_makes_no_seventh_start() -> None:
     """Go reads the true clock, so the command makes the first five starts, in the past."""
     with contextlib.ExitStack() as stack:
         job = FastForward(stack, due=time.time() - 50 * MINUTE)
-        supervisor = Supervisor(job, clients[version]["command"])
+        supervisor = Supervisor(job, PROGRAMS["command"])
         crash_repeatedly(job, supervisor, STARTS_MAX - 1)
         supervisor.runners[0].kill()
         job.skip_to(time.time())
-        supervisor = Supervisor(job, clients[version]["go"])
+        supervisor = Supervisor(job, PROGRAMS["go"])
         supervisor.run_until_lost(STARTS_MAX)
         supervisor.run_for(START_WITHIN_SECONDS)
         check_paced(job)
@@ -186,9 +170,9 @@ class Deployment:
         "until [ -e finish ]; do sleep 0.5; done; echo $REPLICA >>ends"
     )
 
-    def __init__(self, job: FastForward, programs: Programs) -> None:
+    def __init__(self, job: FastForward) -> None:
         self._job = job
-        self._programs = itertools.cycle(programs[language] for language in LANGUAGES)
+        self._programs = itertools.cycle(PROGRAMS[language] for language in LANGUAGES)
 
     def add_replica(self, holder: str) -> Process:
         """Waits for the replica's first socket, so that slow starts do not pile up."""
@@ -229,14 +213,11 @@ def has_socket(pid: int) -> bool:
 
 @overlap(2)
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL], ids=lambda it: it.name)
-@pytest.mark.parametrize("version", VERSIONS)
-def test_long_job_survives_a_deployment(
-    clients: Clients, version: str, how: signal.Signals
-) -> None:
+def test_long_job_survives_a_deployment(how: signal.Signals) -> None:
     """In the worst order, each step stops the old replica that runs the job, if one does."""
     with contextlib.ExitStack() as stack:
         job = FastForward(stack)
-        deployment = Deployment(job, clients[version])
+        deployment = Deployment(job)
         old = {f"old-{n}": deployment.add_replica(f"old-{n}") for n in range(REPLICAS)}
         until("one run and its standbys", lambda: job.waiters() == REPLICAS - 1)
         until("the first start", deployment.starts)

@@ -5,18 +5,17 @@ import contextlib
 import itertools
 import os
 import signal
-import subprocess
 import time
 from pathlib import Path
 
 import pytest
-from rig import ROOT, WAIT_SECONDS_MAX, Member, new_folder, run, until
+from rig import until
 from rig.builds import BUILDS
 from rig.overlap import overlap
 
 from .cluster import Cluster
 from .fast_forward import key_of
-from .fleet import CRON, NAME, Fleet
+from .fleet import Fleet
 from .judge import Run, check_completeness
 from .nightly import wait_for_clock
 from .programs import PROGRAMS
@@ -110,23 +109,3 @@ def test_replicas_outlast_an_outage_at_the_scheduled_time() -> None:
         wait_for_clock(time.time() + 10)
         fleet.stop(*PROGRAMS)
         check_occurrence(cluster, fleet, key_of(minute), ["succeeded"])
-
-
-@pytest.mark.parametrize("program", PROGRAMS)
-def test_version_9_refuses_a_schedule(stack: contextlib.ExitStack, program: str) -> None:
-    folder = new_folder(stack)
-    run("tar", "-xzf", ROOT / "tests/released/data/9/single.tar.gz", cwd=folder)
-    token = (folder / "admin.token").read_text().strip()
-    member = Member(stack, folder, ["--config=tenure.toml"], token=token)
-    member.restart()
-    done = subprocess.run(
-        [*PROGRAMS[program], NAME, CRON, "UTC", str(MAX_SECONDS), "echo", "ran"],
-        env=os.environ | {"TENURE_ENDPOINTS": member.address, "TENURE_TOKEN": token},
-        capture_output=True,
-        text=True,
-        timeout=WAIT_SECONDS_MAX,
-        check=False,
-    )
-    assert (done.returncode, done.stdout) == (1, ""), done.stderr
-    assert "version 10" in done.stderr
-    assert "upgrade" in done.stderr

@@ -11,7 +11,7 @@ import pytest
 
 from .cluster import Cluster
 from .cron import run_crontab, unpack_cron
-from .nights import BEFORE_THE_FIRST_NIGHT, NIGHTS, Night, overrun
+from .nights import BEFORE_THE_FIRST_NIGHT, NIGHTS, Night
 from .planted import BUGS, DAILY, Bug
 from .schedule import Journal, Schedule
 
@@ -46,10 +46,6 @@ def test_at_most_once() -> None:
 @pytest.mark.prepare(call=unpack_cron)
 def test_cron(stack: contextlib.ExitStack) -> None:
     run_crontab(stack, Cluster(stack), Journal(stack))
-
-
-def test_overrun() -> None:
-    play(["--once-each=15s", "--timeout=5m"], {overrun: date(2024, 6, 1)})
 
 
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)

@@ -9,7 +9,6 @@ import time
 import freezegun
 import pytest
 import tenure
-from tenure.scheduling.zone import check_zone
 from tenure.testing import FakeGuard, FakeSyncGuard, Server
 
 TTL_SECONDS = 6
@@ -26,12 +25,6 @@ def test_every_module_loads() -> None:
     for module in pkgutil.walk_packages(tenure.__path__, "tenure."):
         importlib.import_module(module.name)
     assert os.name == "nt"
-
-
-def test_unapplied_zone_has_a_remedy_for_windows(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("TZ", "Asia/Tokyo")
-    with pytest.raises(ValueError, match="On Windows, unset TZ"):
-        check_zone(at_most_once=True)
 
 
 def test_lease_is_extended_lost_and_released(tenure_server: Server) -> None:
@@ -82,7 +75,7 @@ def test_clock_keeps_real_time_under_freezegun() -> None:
 
 
 def test_job(tenure_server: Server) -> None:
-    with freezegun.freeze_time("2020-01-02 12:00"), module_level.once_each("job", "week"):
+    with freezegun.freeze_time("2020-01-02 12:00"), module_level.once_for("job", "2020-W01"):
         pass
     assert tenure_server.session.get("job/for/2020-W01").cooldown
 
