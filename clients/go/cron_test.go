@@ -130,7 +130,6 @@ func TestScheduleRejectsWrongArguments(t *testing.T) {
 		failure(f.OnceFor(ctx, "a", "k", noJob, tenure.WithAttempts(2))),
 		f.Do(ctx, "a", noWork, tenure.WithFinishWithin(time.Second)),
 		f.Do(ctx, "a", noWork, limit),
-		failure(f.Once(ctx, "a", time.Hour, noWork, limit)),
 		tenure.NewElection(f.Client, "a", limit).Lead(ctx, noWork),
 	} {
 		is(t, err, tenure.ErrInvalid)
@@ -156,12 +155,6 @@ func TestTimedOutWaitIsReported(t *testing.T) {
 	is(t, failure(f.OnceFor(ctx, "a", "k", noJob, longTTL, tenure.WithTimeout(3*time.Second))), tenure.ErrLocked)
 	equal(t, f.reported("k"), "wait_timed_out")
 	equal(t, f.isFree("a/for/k"), true)
-}
-
-func TestHourAndMinuteAreDurations(t *testing.T) {
-	at := time.Date(2027, 1, 1, 12, 10, 30, 0, time.FixedZone("India", 19800))
-	equal(t, must(tenure.OccurrenceKey("HOUR", at)), "2027-01-01T06:00Z")
-	equal(t, must(tenure.OccurrenceKey(tenure.Minute, at)), "2027-01-01T06:40Z")
 }
 
 func TestOnlyCandidatesAreStandbys(t *testing.T) {

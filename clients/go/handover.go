@@ -13,9 +13,8 @@ import (
 
 // handover says how the holder gives up a grant. The zero value is a plain release.
 type handover struct {
-	successor   string
-	cooldown    time.Duration // counts from the release
-	cooldownEnd clock.Instant // lengthens the cooldown to this instant
+	successor string
+	cooldown  time.Duration // counts from the release
 
 	// caller is set if the cooldown records a job's run. The result then waits through an outage,
 	// until this context ends.
@@ -24,10 +23,6 @@ type handover struct {
 	// after is set if the loss of a marker has ended belief. The release waits until it is closed.
 	after <-chan struct{}
 }
-
-func (h handover) hasCooldown() bool { return h.cooldown != 0 || h.cooldownEnd != 0 }
-
-func (h handover) cooldownLeft() time.Duration { return max(h.cooldown, h.cooldownEnd-clock.Now()) }
 
 // handOver releases or transfers the grant, and sets the lease's result.
 func (l *Lease) handOver() {
@@ -72,9 +67,9 @@ type releaser struct {
 // try makes one call, and a second one without the cooldown if the cluster refuses that.
 func (r *releaser) try(ctx context.Context) error {
 	c := r.claimant
-	_, err := c.send(ctx, c.releaseRequest(r.how.cooldownLeft()))
+	_, err := c.send(ctx, c.releaseRequest(r.how.cooldown))
 	problem := problemOf(err)
-	if !r.how.hasCooldown() || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
+	if r.how.cooldown == 0 || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
 		return err
 	}
 	// The grant still exists, and would block the lease for its ttl.
@@ -90,7 +85,7 @@ func (r *releaser) persist(ctx context.Context) error {
 	client := r.claimant.client
 	ctx, cancel := client.untilClose(ctx)
 	defer cancel()
-	end := clock.Now() + r.how.cooldownLeft()
+	end := clock.Now() + r.how.cooldown
 	err := r.try(client.cleanup)
 	var doubt error // of the latest call that may have taken effect
 	for isUndecided(err) && r.refusal == nil && clock.Now() < end && client.cluster.otherCluster() == nil {

@@ -56,7 +56,7 @@ func (r *jobRun) releaseMarker(call *jobCall) error {
 		how = handover{cooldown: r.cooldown, caller: call.running}
 	}
 	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
-	if err := r.marker.giveUp(context.Background(), how); err != nil && how.hasCooldown() {
+	if err := r.marker.giveUp(context.Background(), how); err != nil && how.cooldown != 0 {
 		return fmt.Errorf("tenure: the job has run, but occurrence %q may run again, "+
 			"because the cluster has not confirmed it as done: %w", r.key, err)
 	}
@@ -108,7 +108,7 @@ func (r *jobRun) report(ctx context.Context, held *Lease, end jobEnd) {
 		report.path = pathReportAttempt
 		report.body = &command{
 			Report: report.body, Reason: end.reason,
-			MaxTime: r.maxTime.Milliseconds(), Attempts: r.attempts, OnceEach: r.isOnceEach,
+			MaxTime: r.maxTime.Milliseconds(), Attempts: r.attempts,
 		}
 	} else if end.outcome == outcomeTimedOut && !r.canReportTimeouts {
 		report.body.Outcome = outcomeTerminated

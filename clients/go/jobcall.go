@@ -25,7 +25,7 @@ type jobEnd struct {
 	ran     time.Duration
 }
 
-// jobCall is a call of Do, Once or OnceFor. It decides the outcome of a job.
+// jobCall is a call of OnceFor. It decides the outcome of a job.
 type jobCall struct {
 	caller  context.Context
 	ctx     context.Context // ends with caller, or when Close begins

@@ -2,7 +2,6 @@ package tenure_test
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -11,27 +10,16 @@ import (
 	"tenure"
 )
 
-func TestOnceRunsUntilOneRunSucceeds(t *testing.T) {
+func TestWaiterFindsTheOccurrenceDone(t *testing.T) {
 	f := setUp(t)
-	broken := errors.New("broken")
-	fail := func(context.Context, *tenure.Lease) error { return broken }
-	is(t, failure(f.Once(ctx, "a", time.Hour, fail)), broken)
-
-	var waiter <-chan bool
-	equal(t, must(f.Once(ctx, "a", time.Hour, func(context.Context, *tenure.Lease) error {
-		waiter = async(func() bool { return must(f.Once(ctx, "a", time.Hour, fail)) })
-		f.awaitWaiters("a", 1)
+	var waiter <-chan tenure.Occurrence
+	job := func(context.Context, *tenure.Lease, string) error {
+		waiter = async(func() tenure.Occurrence { return must(f.OnceFor(ctx, "a", "k", brokenJob)) })
+		f.awaitWaiters("a/for/k", 1)
 		return nil
-	})), true)
-	equal(t, <-waiter, false)
-	equal(t, must(f.Once(ctx, "a", time.Hour, fail)), false)
-
-	interrupted, cancel := context.WithCancel(ctx)
-	defer cancel()
-	interrupt := func(ctx context.Context, _ *tenure.Lease) error { cancel(); return ctx.Err() }
-	is(t, failure(f.Once(interrupted, "b", time.Hour, interrupt, tenure.CountFailures())), context.Canceled)
-	is(t, failure(f.Once(ctx, "b", time.Hour, fail, tenure.CountFailures())), broken)
-	equal(t, must(f.Once(ctx, "b", time.Hour, fail)), false)
+	}
+	equal(t, must(f.OnceFor(ctx, "a", "k", job)).Ran, true)
+	equal(t, receive(t, waiter).Ran, false)
 }
 
 func TestPoolGivesEachCallerOneSlot(t *testing.T) {

@@ -114,7 +114,7 @@ func (l *Lease) Unlock(ctx context.Context) error { return l.giveUp(ctx, handove
 // If the cluster refuses the cooldown, the client releases the lease without it, and returns the
 // refusal. It needs cluster version 3.
 func (l *Lease) UnlockWithCooldown(ctx context.Context, cooldown time.Duration) error {
-	if cooldown < 0 || cooldown > periodMax || cooldown != 0 && cooldown < time.Millisecond {
+	if cooldown < 0 || cooldown > cooldownMax || cooldown != 0 && cooldown < time.Millisecond {
 		return invalid("bad_request", "cooldown %v is out of range: use 0, or 1ms to 366 days; the lease is unchanged", cooldown)
 	}
 	return l.giveUp(ctx, handover{cooldown: cooldown})

@@ -9,7 +9,7 @@ const (
 	ttlMax      = 24 * time.Hour
 	deadlineMax = time.Minute
 	waitMax     = 24 * time.Hour
-	periodMax   = 366 * 24 * time.Hour
+	cooldownMax = 366 * 24 * time.Hour
 	slotsMax    = 1024
 	groupMax    = 16
 	pageMax     = 1000
@@ -119,8 +119,6 @@ const (
 const (
 	// How long the cluster remembers a success of OnceFor.
 	rememberDefault = 30 * 24 * time.Hour
-	// How long OnceEach waits for the reports that can show another unit.
-	reportsWaitMax = time.Second
 	// How many calls of Schedule read their next step or start a run at a time.
 	scheduleTurns = 64
 	// How long a run keeps its turn while it waits for its leases.
@@ -133,10 +131,6 @@ const (
 	verdictWaitMax = 10 * time.Second
 	// A job that returns this long after its time limit has ignored its cancellation.
 	overrunMax = time.Second
-	// How far OnceEach reads the wall clock ahead.
-	lookAheadMax = 2 * time.Second
-	// A success of Once leaves a cooldown of at least this, or a tenth of the period if that is less.
-	cooldownFloor = 10 * time.Second
 )
 
 // Limits of Shards; see docs/internals/writing-a-client.md.

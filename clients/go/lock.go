@@ -56,7 +56,7 @@ func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option)
 	defer cancel()
 	ctx, ended := supervise(ctx, lease)
 	defer ended()
-	defer func() { err = lease.conclude(err, handover{}) }()
+	defer func() { err = lease.conclude(err) }()
 	if allowed.Err() != nil {
 		return closed
 	}
@@ -67,12 +67,11 @@ func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option)
 	return err
 }
 
-// conclude gives the lease up after a work. It adds a loss or an unconfirmed cooldown to its error.
-func (l *Lease) conclude(err error, how handover) error {
+// conclude releases the lease after a work, and adds a loss to the work's error.
+func (l *Lease) conclude(err error) error {
 	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
-	ended := l.giveUp(context.Background(), how)
-	matters := errors.Is(ended, ErrLost) || ended != nil && how.hasCooldown()
-	if matters && !errors.Is(err, ended) {
+	ended := l.Unlock(context.Background())
+	if errors.Is(ended, ErrLost) && !errors.Is(err, ended) {
 		return errors.Join(err, ended)
 	}
 	return err

@@ -131,7 +131,7 @@ func TestWrongUseIsInvalid(t *testing.T) {
 		"bad_request": {
 			f.Do(ctx, "a", nil),
 			failure(f.Lock(ctx, "a", tenure.WithSlots(0))),
-			failure(f.Once(ctx, "a", 24, noWork)),
+			failure(f.OnceFor(ctx, "a", "k", noJob, tenure.WithRemember(24))),
 			failure(f.LockAll(ctx, nil)),
 			failure(f.LockAll(ctx, []string{"\u00fc", "u\u0308"})),
 		},

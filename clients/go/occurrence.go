@@ -17,41 +17,12 @@ import (
 // A job that returns after that is not a success, even if it returns nil.
 type Job func(ctx context.Context, lease *Lease, key string) error
 
-// Occurrence is the result of [Client.OnceEach] and [Client.OnceFor]. Key and Ran are also valid
-// with an error.
+// Occurrence is the result of [Client.OnceFor]. Key and Ran are also valid with an error.
 type Occurrence struct {
 	Key     string        // pass it to OnceFor to repeat a failed run
 	Ran     bool          // this call has started the job
 	DoneBy  string        // the holder that ran the job, if the occurrence was already done
 	DoneAgo time.Duration // how long ago that holder recorded its run
-}
-
-// OnceEach is [Client.OnceFor] for a schedule. The key is [OccurrenceKey] of the local time at which
-// the call starts, so all machines need the same time zone. If Go cannot apply TZ, OnceEach logs a
-// warning, or with [AtMostOnce] returns [ErrInvalid].
-//
-// By default, it waits for at most one unit, for the leases and for the cluster alike. The cluster
-// remembers a success for ten units, and at least an hour.
-//
-// Prefer [Client.Schedule], which does not guess the occurrence from the time of the call.
-func (c *Client) OnceEach(ctx context.Context, name string, unit Unit, job Job, opts ...Option) (Occurrence, error) {
-	now := time.Now()
-	key, err := unit.key(now)
-	if err != nil {
-		return Occurrence{}, err
-	}
-	length, _ := unit.length() // The unit has a key, so it is valid.
-	defaults := []Option{WithTimeout(length), WithRemember(max(10*length, time.Hour))}
-	opts = append(defaults, opts...)
-	opts = append(opts, func(o *options) { o.isOnceEach = true })
-	if err := c.checkSchedule(name, unit, now, opts); err != nil {
-		return Occurrence{Key: key}, err
-	}
-	result, err := c.OnceFor(ctx, name, key, job, opts...)
-	if start, isInterval := parseInterval(key); isInterval && err == nil && !result.Ran {
-		c.warnOfOtherUnit(ctx, name, start, length)
-	}
-	return result, err
 }
 
 // OnceFor runs a job on one of the machines that call it with this key, such as a version or an
@@ -130,7 +101,7 @@ func (r *jobRun) validate(job Job) error {
 	case len(marker) > nameMax:
 		return invalid("bad_name", "the marker %q has %d bytes, but a name has at most %d: shorten the name or the key",
 			marker, len(marker), nameMax)
-	case r.cooldown < time.Second || r.cooldown > periodMax:
+	case r.cooldown < time.Second || r.cooldown > cooldownMax:
 		return invalid("bad_request", "WithRemember(%v) is out of range: use 1s to 366 days", r.cooldown)
 	default:
 		return r.client.checkNames(marker)
@@ -176,8 +147,8 @@ func (r *jobRun) lockName(ctx context.Context) (err error) {
 	ctx, cancel := whileHeld(ctx, r.marker)
 	defer cancel()
 	if r.lease, err = r.client.lock(ctx, r.name, r.options); problemOf(err).isDone() {
-		return fmt.Errorf("tenure: occurrence %q has not started, because lease %q is in a cooldown, as after Once "+
-			"or `tenure run --once-per`. Use another name, or end it with `tenure revoke --now`: %w", r.key, r.name, err)
+		return fmt.Errorf("tenure: occurrence %q has not started, because lease %q is in a cooldown. "+
+			"Use another name, or end it with `tenure revoke --now`: %w", r.key, r.name, err)
 	} else if err != nil {
 		if problemOf(err).is("still_held") && r.canReportTimeouts {
 			r.startedAt = time.Now()
@@ -185,7 +156,7 @@ func (r *jobRun) lockName(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	if err := r.client.checkCooldownLimit(ctx, r.lease, "WithRemember", r.cooldown); err != nil {
+	if err := r.checkCooldownLimit(ctx); err != nil {
 		return err
 	}
 	if err := r.askToStart(ctx); err != nil {
@@ -200,6 +171,43 @@ func (r *jobRun) lockName(ctx context.Context) (err error) {
 		return &Error{Kind: ErrUnavailable, cause: fmt.Errorf("lease %q or its marker ended before the job started", r.name)}
 	}
 	return nil
+}
+
+// checkCooldownLimit rejects a cooldown whose release the cluster would refuse. The job would then
+// run again on the next machine.
+func (r *jobRun) checkCooldownLimit(ctx context.Context) error {
+	ctx, cancel := whileHeld(ctx, r.lease)
+	defer cancel()
+	var state struct {
+		Limit *Millis `json:"release_cooldown_ms_max"`
+	}
+	// An overloaded member rejects reads first, so try for as long as the caller would wait.
+	read := request{path: r.client.leasePath(r.lease.Name()), deadline: max(r.waitEnd, r.client.deadline()), waits: true}
+	if err := r.client.fetchWith(ctx, read, &state); err != nil {
+		return err
+	}
+	if state.Limit != nil && r.cooldown > state.Limit.Duration() {
+		return invalid("bad_ttl", "WithRemember is %v, but namespace %q limits the cooldown of a release to %v. "+
+			"The job has not started; give a shorter WithRemember, or raise the limit with "+
+			"`tenure namespace set --release-cooldown-max`", r.cooldown, r.client.namespace, state.Limit.Duration())
+	}
+	return r.lease.Err()
+}
+
+// requireVersion rejects an old cluster before the job runs, instead of at the release after it.
+// It waits for the cluster as long as the call would wait for a lease.
+func (c *Client) requireVersion(ctx context.Context, o options, version int) (w welcome, err error) {
+	if o.isService && c.cluster.hasVersion(schedulesVersion) && c.cluster.isConnected() {
+		return welcome{ClusterVersion: schedulesVersion}, nil // This halves the requests of an idle schedule.
+	}
+	hello := request{path: fmt.Sprint(pathHello, "?needs=", version), deadline: max(c.deadline(), o.waitEnd)}
+	hello.waits, hello.triesAllMembers = o.timeout != 0, o.isService
+	if err = c.fetchWith(ctx, hello, &w); problemOf(err).is("not_found") {
+		message := fmt.Sprintf("this job needs cluster version %d: upgrade all servers, then run `tenure members upgrade`", version)
+		return w, &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
+	}
+	c.cluster.noteVersion(w)
+	return w, err
 }
 
 // spendMarker records the occurrence as done before the job starts. After an error, the job must not

@@ -104,13 +104,10 @@ func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
 	noWait := tenure.WithTimeout(0)
 	margin := tenure.WithStopMargin(time.Second)
 	for _, err := range []error{
-		failure(client.OnceEach(ctx, "a", tenure.Every(1500*time.Millisecond), noJob, noWait)),
-		failure(client.OnceEach(ctx, "a", tenure.Every(-time.Hour), noJob, noWait)),
-		failure(client.OnceEach(ctx, "a", tenure.Day, nil, noWait)),
+		failure(client.OnceFor(ctx, "a", "k", nil, noWait)),
 		failure(client.OnceFor(ctx, "a", "\xff", noJob, noWait)),
 		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithSlots(2), noWait)),
 		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithRemember(0), noWait)),
-		failure(client.Once(ctx, "a", time.Hour, noWork, tenure.AtMostOnce(), noWait)),
 		client.Do(ctx, "a", noWork, margin, noWait),
 		failure(client.LockAll(ctx, []string{"a", "b"}, margin, noWait)),
 		failure(tenure.NewElection(client, "a", margin, noWait).Campaign(ctx, "")),
@@ -163,21 +160,21 @@ func TestCancelEndsTheWaitForTheRecordOfARun(t *testing.T) {
 	equal(t, must(f.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(testTimeout))).Ran, false)
 }
 
-func TestOnceOfAConnectedClientWaitsForTheCluster(t *testing.T) {
+func TestJobOfAConnectedClientWaitsForTheCluster(t *testing.T) {
 	f := setUp(t)
 	g, proxy := startGateway(t), proxyTo(f.config.Endpoints[0])
 	g.target.Store(proxy)
 	client := connect(t, tenure.Config{Endpoints: []string{g.address}, Namespace: f.config.Namespace})
 	g.target.Store(nil)
 	before := g.requests.Load()
-	result := async(func() error { return failure(client.Once(ctx, "a", time.Hour, noWork)) })
+	result := async(func() error { return failure(client.OnceFor(ctx, "a", "k", noJob)) })
 	until(t, func() bool { return g.requests.Load() > before })
 	is(t, failure(client.Get(ctx, "a")), tenure.ErrUnavailable) // This takes one request timeout.
 	g.target.Store(proxy)
 	check(receive(t, result))
 }
 
-func TestOnceBeginsAgainIfItsLeaseIsLostBeforeTheJob(t *testing.T) {
+func TestJobBeginsAgainIfItsLeaseIsLostBeforeItsStart(t *testing.T) {
 	t.Parallel()
 	server := tenuretest.Start(t)
 	proxy := proxyTo(server.Endpoint)
@@ -191,7 +188,7 @@ func TestOnceBeginsAgainIfItsLeaseIsLostBeforeTheJob(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: testTimeout})
-	check(failure(client.Once(ctx, "a", time.Hour, noWork, longTTL)))
+	check(failure(client.OnceFor(ctx, "a", "k", noJob, longTTL)))
 }
 
 func TestQueueShowsAPool(t *testing.T) {

@@ -111,7 +111,7 @@ func TestWaitingCallsFailIfEveryEndpointHasAnotherCluster(t *testing.T) {
 		failure(client.Lock(ctx, "a")),
 		failure(client.Lock(ctx, "a", tenure.WithSlots(2))),
 		failure(client.LockAll(ctx, []string{"a", "b"})),
-		failure(client.Once(ctx, "a", time.Hour, noWork)),
+		failure(client.OnceFor(ctx, "a", "k", noJob)),
 	}
 	for _, err := range client.Watch(ctx, "a", 0) {
 		errs = append(errs, err)

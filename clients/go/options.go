@@ -27,7 +27,6 @@ type options struct {
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
 	isService     bool          // the call is Lead, Shards or Schedule
 	isStandby     bool          // the call is a campaign, or Shards
-	isOnceEach    bool          // the call is OnceEach
 	scheduler     *scheduler    // set if the call is Schedule
 	cron, zone    string        // for the reports of Schedule
 
@@ -62,22 +61,22 @@ func WithTimeout(timeout time.Duration) Option {
 // of the ttl. Other calls reject it.
 func WithStopMargin(d time.Duration) Option { return func(o *options) { o.stopMargin = d } }
 
-// CountFailures makes [Client.OnceEach], [Client.OnceFor] and [Client.Once] treat a failed job as
-// done. A job whose context was cancelled does not count.
+// CountFailures makes [Client.Schedule] and [Client.OnceFor] treat a failed job as done. A job whose
+// context was cancelled does not count.
 func CountFailures() Option { return func(o *options) { o.countFailures = true } }
 
-// WithRemember sets how long the cluster remembers that an occurrence of [Client.OnceEach] or
-// [Client.OnceFor] is done: 1 s to 366 days. If the time, or its default, exceeds the namespace's
-// limit for the cooldown of a release, the job does not start, and the error matches [ErrInvalid].
+// WithRemember sets how long the cluster remembers that an occurrence of [Client.OnceFor] is done:
+// 1 s to 366 days. If the time, or its default, exceeds the namespace's limit for the cooldown of a
+// release, the job does not start, and the error matches [ErrInvalid].
 func WithRemember(d time.Duration) Option { return func(o *options) { o.remember = &d } }
 
-// AtMostOnce makes [Client.OnceEach] and [Client.OnceFor] record the occurrence as done before the
+// AtMostOnce makes [Client.Schedule] and [Client.OnceFor] record the occurrence as done before the
 // job starts. No failure or crash then repeats the job, but the job may never run.
 func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 
-// WithMaxTime cancels a job of [Client.Schedule], [Client.OnceEach] or [Client.OnceFor] this long
-// after its start; 0 means no limit. The leases stay held until the job returns. The run then fails
-// with [ErrTimedOut], and the next caller repeats it. Other calls reject a limit.
+// WithMaxTime cancels a job of [Client.Schedule] or [Client.OnceFor] this long after its start; 0
+// means no limit. The leases stay held until the job returns. The run then fails with [ErrTimedOut],
+// and the next caller repeats it. Other calls reject a limit.
 func WithMaxTime(d time.Duration) Option { return func(o *options) { o.maxTime = d } }
 
 // WithRestartAfter keeps [Election.Lead] running if its work returns an error. Lead then releases

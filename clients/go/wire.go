@@ -59,7 +59,6 @@ type command struct {
 	Reason   string   `json:"reason,omitempty"`
 	MaxTime  int64    `json:"max_time_ms,omitempty"`
 	Attempts *int     `json:"attempts,omitempty"`
-	OnceEach bool     `json:"once_each,omitempty"`
 }
 
 // reply is the successful response to a command.

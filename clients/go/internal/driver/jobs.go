@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"tenure"
@@ -11,7 +10,7 @@ import (
 
 var errJobFailed = errors.New("the job has failed")
 
-// job is the state of one request for once or occurrence.
+// job is the state of one request for an occurrence.
 type job struct {
 	request
 	driver  *driver
@@ -53,22 +52,6 @@ func (j job) end(result error) error {
 	return <-j.ended
 }
 
-func (d *driver) once(ctx context.Context, r request, opts []tenure.Option) (response, error) {
-	j := d.newJob(r)
-	go func() {
-		_, err := d.client.Once(ctx, r.Name, r.Period.Duration(), func(ctx context.Context, lease *tenure.Lease) error {
-			return j.run(ctx, lease, "")
-		}, opts...)
-		j.ended <- err
-	}()
-	select {
-	case result := <-j.started:
-		return result, nil
-	case err := <-j.ended:
-		return orUsage(response{"error": "refused", "code": "cooldown"}, err)
-	}
-}
-
 func (d *driver) occurrence(ctx context.Context, r request, opts []tenure.Option) (response, error) {
 	if r.Remember != nil {
 		opts = append(opts, tenure.WithRemember(r.Remember.Duration()))
@@ -80,11 +63,7 @@ func (d *driver) occurrence(ctx context.Context, r request, opts []tenure.Option
 	var occurrence tenure.Occurrence
 	go func() {
 		var err error
-		if r.Each != nil {
-			occurrence, err = d.client.OnceEach(ctx, r.Name, r.unit(), j.run, opts...)
-		} else {
-			occurrence, err = d.client.OnceFor(ctx, r.Name, r.Key, j.run, opts...)
-		}
+		occurrence, err = d.client.OnceFor(ctx, r.Name, r.Key, j.run, opts...)
 		j.ended <- err
 	}()
 	select {
@@ -93,13 +72,6 @@ func (d *driver) occurrence(ctx context.Context, r request, opts []tenure.Option
 	case err := <-j.ended:
 		return orUsage(response{"error": "refused", "code": "cooldown", "done": true, "done_by": occurrence.DoneBy}, err)
 	}
-}
-
-func (r request) unit() tenure.Unit {
-	if seconds, ok := r.Each.(float64); ok {
-		return tenure.Unit(fmt.Sprintf("%fs", seconds))
-	}
-	return tenure.Unit(fmt.Sprint(r.Each))
 }
 
 // orUsage replaces the result if err is a usage error.

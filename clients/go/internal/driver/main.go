@@ -37,12 +37,9 @@ type request struct {
 	TTL                              tenure.Millis  `json:"ttl_ms"`
 	Timeout                          *tenure.Millis `json:"timeout_ms"`
 	Block                            tenure.Millis  `json:"block_ms"`
-	Period                           tenure.Millis  `json:"period_ms"`
 	Key                              string
-	Each                             any            // a word, or seconds
 	Remember                         *tenure.Millis `json:"remember_ms"`
 	AtMostOnce                       bool           `json:"at_most_once"`
-	Unix                             int64          `json:"unix_ms"`
 }
 
 type response map[string]any
@@ -160,13 +157,8 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return d.schedule(ctx, r)
 	case "finish":
 		return d.finish(r), nil
-	case "once":
-		return d.once(ctx, r, opts)
 	case "occurrence":
 		return d.occurrence(ctx, r, opts)
-	case "occurrence_key":
-		key, err := tenure.OccurrenceKey(r.unit(), time.UnixMilli(r.Unix))
-		return orUsage(response{"key": key}, err)
 	case "fail":
 		return response{}, g.fail()
 	case "all":
