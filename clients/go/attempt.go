@@ -125,7 +125,6 @@ func (a *attempt) prepare(cluster *cluster, r request, out *httpRequest) error {
 	if r.path == pathAcquire {
 		timeout := r.waitLeft(a.sentAt).Milliseconds()
 		r.body.Timeout = &timeout
-		r.body.Standby = r.body.Standby && cluster.hasVersion(schedulesVersion)
 		r.body.Direct = cluster.allowsDirect(r.body.Slots != 0)
 		if r.body.Slots != 0 && !r.body.Direct {
 			r.body.Value = nil // The confirmation sets it.
@@ -152,7 +151,7 @@ func (r request) priority(ctx context.Context) transport.Priority {
 	switch {
 	case r.path == pathExtend || r.isConfirmation:
 		return transport.Extend
-	case r.path == pathRelease || r.path == pathTransfer || isReport(r.path):
+	case r.path == pathRelease || r.path == pathTransfer || r.path == pathReport:
 		return transport.Release
 	case ctx.Value(anyLeaseKey{}) != nil:
 		return transport.UnderLease

@@ -89,16 +89,12 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 	window := min(max(c.ttl, confirmationMin), confirmationMax)
 	deadline = min(deadline, clock.Now()+max(window, c.ttl))
 	r := c.extendRequest(deadline, c.value)
-	if c.value != nil && c.slots == nil {
-		r = c.claimRequest(deadline) // Unlike an extend, a claim sets the value in every cluster version.
-	}
 	r.isConfirmation = true
 	r.hedgeDelay, r.slowHedgeDelay, r.pauseMax = window/3, slowHedgeDelayDefault, min(window, c.ttl)/8
 	a, err := c.send(ctx, c.waiting(r))
 	if err != nil {
 		return belief{}, err
 	}
-	c.grant.Token = a.reply.Token
 	if b := newBelief(a.reply, a.sentAt, c.stopMargin); b.isValid() {
 		return b, nil
 	}

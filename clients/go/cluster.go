@@ -41,17 +41,15 @@ type cluster struct {
 	known      map[string]*member // all present and former members, by URL
 	current    *member            // the member in use
 	id         string             // the first cluster that responded, or one recovered from it
-	version    int                // the highest cluster version in a welcome of id
 	isUnit     bool               // the latest welcome was for the credential of a unit
 	verified   map[*member]bool   // members that have named id since their last failure
 	holder     string             // the default holder; set once, with the first id
 	reported   map[*member]string // other clusters that the log has reported
 	quietUntil clock.Instant      // when the log may report an outage again
 
-	greetings      map[*member]*greeting     // the newest of each member
-	shunnedUntil   map[*member]clock.Instant // see rivalsOf
-	endpointsAt    clock.Instant             // when readEndpoints was last called
-	followsVersion bool                      // followVersion runs
+	greetings    map[*member]*greeting     // the newest of each member
+	shunnedUntil map[*member]clock.Instant // see rivalsOf
+	endpointsAt  clock.Instant             // when readEndpoints was last called
 
 	// foreign has the members whose latest response named another cluster, with its id. It is cleared
 	// by every sign of the client's own cluster.
@@ -92,27 +90,12 @@ func (c *cluster) hasFixedHolder() bool {
 	return c.isUnit
 }
 
-func (c *cluster) hasVersion(version int) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.version >= version
-}
-
-// noteVersion applies an upgrade that a call has seen before followVersion does.
-func (c *cluster) noteVersion(w welcome) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if w.Cluster == c.id {
-		c.version = max(c.version, w.ClusterVersion)
-	}
-}
-
 // allowsDirect reports whether an acquire may ask for a grant that needs no confirmation. A unit
 // cannot list leases, so it could not find the slot of a cancelled call.
 func (c *cluster) allowsDirect(isPool bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.version >= directVersion && !(isPool && c.isUnit)
+	return !isPool || !c.isUnit
 }
 
 func (c *cluster) isConnected() bool {
@@ -149,6 +132,12 @@ func (c *cluster) awaitOtherCluster(ctx context.Context, end clock.Instant) erro
 		clock.SleepUntil(ctx, min(end, clock.Now()+backoffMin))
 	}
 	return nil
+}
+
+// awaitMember waits through an outage, until a member has sent its welcome.
+func (c *cluster) awaitMember(ctx context.Context) error {
+	_, _, err := c.send(ctx, request{deadline: clock.Never, waits: true, triesAllMembers: true})
+	return err
 }
 
 // reportOutage logs why a call still waits, because a wrong address or CA looks like an outage.
@@ -200,16 +189,10 @@ func (c *cluster) bind(m *member, w welcome) error {
 	defer c.mu.Unlock()
 	if c.id == "" || slices.Contains(w.Predecessors, c.id) {
 		c.id, c.holder = w.Cluster, cmp.Or(c.holder, w.Holder, generateHolder())
-		c.version = 0
 		clear(c.verified)
 	}
 	if w.Cluster == c.id {
 		c.verified[m] = true
-		c.version = max(c.version, w.ClusterVersion) // A member that starts or lags reports less.
-		if c.version < newestVersion && !c.followsVersion {
-			c.followsVersion = true
-			go c.followVersion()
-		}
 		c.isUnit = w.Holder != ""
 		clear(c.foreign)
 		return nil

@@ -26,7 +26,7 @@ type ScheduledJob func(ctx context.Context, lease *Lease, key string, scheduledA
 //
 // Schedule logs a failed run or an outage, and continues. The job runs on the caller's goroutine, so
 // a panic or [runtime.Goexit] reaches the caller, after Schedule has reported and logged it.
-// Schedule fails as [Election.Lead] does, and with [ErrRefused] below cluster version 10.
+// Schedule fails as [Election.Lead] does.
 func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job ScheduledJob, opts ...Option) error {
 	s := &scheduler{client: c, name: name, job: job, query: c.query("name", name)}
 	opts = plus(opts, func(o *options) { o.scheduler = s })
@@ -40,7 +40,6 @@ func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job Sche
 	if err := o.validateForSchedule(); err != nil {
 		return err
 	}
-	s.scheduleOptions = o.scheduleOptions
 	s.opts = append([]Option{WithStopMargin(o.ttl / 5)}, opts...)
 	s.query.Set("cron", cron)
 	s.query.Set("zone", zone)
@@ -48,6 +47,12 @@ func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job Sche
 	s.query.Set("started_ms", fmt.Sprint(time.Now().UnixMilli()))
 	if o.catchUp != nil {
 		s.query.Set("catch_up_ms", fmt.Sprint(o.catchUp.Milliseconds()))
+	}
+	if o.attempts != nil {
+		s.query.Set("attempts", fmt.Sprint(*o.attempts))
+	}
+	if o.retryAfter != nil {
+		s.query.Set("retry_after_ms", fmt.Sprint(o.retryAfter.Milliseconds()))
 	}
 	ctx, cancel := endingWith(ctx, c.working, ErrClosed)
 	defer cancel()
@@ -66,14 +71,12 @@ func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job Sche
 
 // scheduler is one call of Schedule.
 type scheduler struct {
-	scheduleOptions
 	client *Client
 	name   string
 	job    ScheduledJob
 	opts   []Option
-	query  url.Values // of the next request, without the fields that need plansVersion
+	query  url.Values // of the next request
 
-	versionWarning  sync.Once
 	registerWarning sync.Once
 }
 
@@ -95,14 +98,12 @@ func (s *scheduler) step(ctx context.Context) error {
 		return err
 	}
 	defer endTurn()
-	// This read waits through an outage.
-	forever := options{timeout: clock.Never, waitEnd: clock.Never, isService: true}
-	if _, err := s.client.requireVersion(ctx, forever, schedulesVersion); err != nil {
+	if err := s.client.cluster.awaitMember(ctx); err != nil {
 		return err
 	}
 	askedAt := clock.Now()
 	read := request{
-		path: s.stepPath(), deadline: askedAt + scheduleReadMax,
+		path: "/v1/jobs/plan?" + s.query.Encode(), deadline: askedAt + scheduleReadMax,
 		sendsDate: true, waits: true, triesAllMembers: true,
 	}
 	var step scheduleStep

@@ -20,8 +20,8 @@ type scheduleOptions struct {
 func WithCatchUp(d time.Duration) Option { return func(o *options) { o.catchUp = &d } }
 
 // WithAttempts makes [Client.Schedule] retry an occurrence until n attempts have failed or timed
-// out, on all replicas together. By default, each replica tries once. The option needs cluster
-// version 12, and excludes [AtMostOnce] and [CountFailures].
+// out, on all replicas together. By default, each replica tries once. The option excludes
+// [AtMostOnce] and [CountFailures].
 func WithAttempts(n int) Option { return func(o *options) { o.attempts = &n } }
 
 // WithRetryAfter sets the first pause between the attempts of [WithAttempts]. The default is 10 s.

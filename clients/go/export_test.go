@@ -37,8 +37,5 @@ func TLSSource(config Config) (func() *tls.Config, error) {
 	return func() *tls.Config { return source(connectTimeout) }, err
 }
 
-// KnowsNewestVersion reports whether the client has no reason to repeat its hello.
-func KnowsNewestVersion(c *Client) bool { return c.cluster.hasVersion(newestVersion) }
-
 // ReadEndpoints reads the endpoints of the client's access file again.
 func ReadEndpoints(c *Client) []*url.URL { return c.cluster.readEndpoints() }

@@ -1,6 +1,6 @@
 package tenure
 
-// This file sends the hellos that find a member of the client's cluster, and that cluster's version.
+// This file sends the hellos that find a member of the client's cluster.
 
 import (
 	"cmp"
@@ -129,22 +129,4 @@ func (c *cluster) identify(ctx context.Context, m *member) (string, error) {
 		return "", err
 	}
 	return w.Cluster, c.bind(m, w)
-}
-
-// followVersion repeats the hello until the cluster has every feature that this client can use.
-func (c *cluster) followVersion() {
-	for {
-		c.mu.Lock()
-		version := c.version
-		c.followsVersion = version < newestVersion
-		c.mu.Unlock()
-		pause := versionInterval
-		if version == 0 {
-			pause = time.Second // The member is still starting.
-		}
-		if version >= newestVersion || !clock.Doze(c.ctx, clock.Now()+pause) {
-			return
-		}
-		<-c.greet(c.ctx, c.pick()).done
-	}
 }

@@ -77,7 +77,7 @@ func newGroup(ctx context.Context, leases map[string]*Lease) *Group {
 }
 
 // TryLockAll takes up to 16 leases in one step if all are free. Otherwise it takes none, and the
-// error matches [ErrLocked]. It needs cluster version 3.
+// error matches [ErrLocked].
 func (c *Client) TryLockAll(ctx context.Context, names []string, opts ...Option) (*Group, error) {
 	return c.LockAll(ctx, names, plus(opts, WithTimeout(0))...)
 }
@@ -107,8 +107,7 @@ func (c *Client) lockSorted(ctx context.Context, names []string, o options) ([]*
 	if len(names) > 1 {
 		leases, err := c.claimAll(ctx, names, o)
 		problem := problemOf(err)
-		isOldCluster := problem.is("version") || problem.is("bad_request") && problem.Field == "names"
-		canWait := problem.isLocked() || problem.isGone() || isOldCluster || isTransient(err)
+		canWait := problem.isLocked() || problem.isGone() || isTransient(err)
 		if !canWait || o.timeout == 0 || ctx.Err() != nil || clock.Now() >= o.waitEnd+waitSlack {
 			return leases, err
 		}

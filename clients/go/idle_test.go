@@ -28,15 +28,10 @@ type handshakes struct{ full, resumed int }
 
 func newSecured(t *testing.T) *secured {
 	folder, address := startSecured(t)
-	s := &secured{folder: folder, address: address, config: tenure.Config{
+	return &secured{folder: folder, address: address, config: tenure.Config{
 		Endpoints: []string{"https://" + address}, RequestTimeout: testTimeout, CAFile: folder + "/ca/client.crt",
 		CertFile: folder + "/operator/admin.crt", KeyFile: folder + "/operator/admin.key",
 	}}
-	// A client of a member that still starts repeats its hello, which would disturb the counts.
-	early := connect(t, s.config)
-	until(t, func() bool { return tenure.KnowsNewestVersion(early) })
-	check(early.Close())
-	return s
 }
 
 // handshakes reads the server's metrics. It does not count its own connections.

@@ -68,7 +68,7 @@ func (r *jobRun) finish(call *jobCall) error {
 	ctx := context.Background()
 	defer r.lease.Unlock(ctx) // A failed release continues in the background.
 	hasFailed := call.outcome == outcomeFailed || call.outcome == outcomeTimedOut
-	if hasFailed && !call.counts(r.options) && r.client.cluster.hasVersion(plansVersion) {
+	if hasFailed && !call.counts(r.options) {
 		// The cluster must count the failure before the next waiter asks whether it may start.
 		r.report(ctx, r.lease, call.jobEnd)
 		return r.releaseMarker(call)
@@ -92,9 +92,6 @@ func (r *jobRun) warnOfOverrun(end jobEnd) {
 // report tells the cluster of the end, or of the start if end is zero. Reports decide nothing about
 // exclusion, so the run continues after a failure.
 func (r *jobRun) report(ctx context.Context, held *Lease, end jobEnd) {
-	if !r.canReport {
-		return
-	}
 	ctx, cancel := r.client.untilClose(ctx)
 	defer cancel()
 	report := held.claimant.grantRequest(pathReport)
@@ -104,18 +101,9 @@ func (r *jobRun) report(ctx context.Context, held *Lease, end jobEnd) {
 		ms := end.ran.Milliseconds()
 		report.body.Outcome, report.body.Ran = end.outcome, &ms
 	}
-	if r.client.cluster.hasVersion(plansVersion) {
-		report.path = pathReportAttempt
-		report.body = &command{
-			Report: report.body, Reason: end.reason,
-			MaxTime: r.maxTime.Milliseconds(), Attempts: r.attempts,
-		}
-	} else if end.outcome == outcomeTimedOut && !r.canReportTimeouts {
-		report.body.Outcome = outcomeTerminated
-	}
+	report.body = &command{Report: report.body, Reason: end.reason, MaxTime: r.maxTime.Milliseconds(), Attempts: r.attempts}
 	_, _, err := r.client.cluster.send(ctx, report)
-	isOldCluster := report.path == pathReport && problemOf(err).is("version", "bad_request", "not_found")
-	if err != nil && !isOldCluster && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil {
 		// A blocked log must not delay the job or its release.
 		go r.client.log.Warn("tenure: cannot report a run; `tenure jobs` may not show it",
 			"job", r.name, "occurrence", r.key, "error", err)

@@ -94,7 +94,7 @@ func (l *Lease) HeldFor() time.Duration {
 	return clock.Now() - l.since
 }
 
-// SetValue changes the text that readers of the lease see. It needs cluster version 3.
+// SetValue changes the text that readers of the lease see.
 func (l *Lease) SetValue(ctx context.Context, value string) error {
 	b, err := l.state()
 	if err != nil || l.isFake() {
@@ -112,7 +112,7 @@ func (l *Lease) Unlock(ctx context.Context) error { return l.giveUp(ctx, handove
 
 // UnlockWithCooldown is like Unlock, but no client can take the lease until the cooldown has passed.
 // If the cluster refuses the cooldown, the client releases the lease without it, and returns the
-// refusal. It needs cluster version 3.
+// refusal.
 func (l *Lease) UnlockWithCooldown(ctx context.Context, cooldown time.Duration) error {
 	if cooldown < 0 || cooldown > cooldownMax || cooldown != 0 && cooldown < time.Millisecond {
 		return invalid("bad_request", "cooldown %v is out of range: use 0, or 1ms to 366 days; the lease is unchanged", cooldown)

@@ -20,15 +20,6 @@ const (
 	nameMax      = 256 // bytes
 	messageMax   = 200 // bytes of an error's message in a report
 
-	// The first cluster version with each feature.
-	cooldownsVersion  = 3
-	heartbeatsVersion = 5 // some members with version 4 send them too
-	reportsVersion    = 6
-	schedulesVersion  = 10 // also standbys, and the outcomes for timeouts
-	directVersion     = 11
-	plansVersion      = 12 // also the reasons in reports
-	newestVersion     = plansVersion
-
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
 	// The longest time that a member may delay a keep-alive.
@@ -59,8 +50,6 @@ const (
 	greetingShared = 100 * time.Millisecond
 	// How long a member that has failed a call starts late in the races of hellos.
 	shunTime = 10 * time.Second
-	// How often the client asks for the cluster version while that is below newestVersion.
-	versionInterval = 30 * time.Second
 	// How long a request waits for the token file or access file before it uses the previous content.
 	fileWaitMax = 10 * time.Millisecond
 	// While its connection serves, a request reads those files only if the last read is this old.

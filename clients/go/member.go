@@ -57,9 +57,6 @@ type welcome struct {
 	Cluster      string   `json:"cluster"`
 	Predecessors []string `json:"predecessors"`
 	Holder       string   `json:"holder"` // the only holder that the credential may use, if any
-
-	ClusterVersion    int `json:"cluster_version"`
-	ClusterVersionMax int `json:"cluster_version_max"` // the newest that this member supports
 }
 
 // newMember returns a member whose dials end with lifetime.
@@ -217,10 +214,6 @@ func (m *member) hello(ctx context.Context, timeout time.Duration) (welcome, err
 	var w welcome
 	need := transport.Need{Priority: transport.Extend}
 	err := m.exchange(ctx, httpRequest{path: pathHello, need: need}, &w)
-	if problemOf(err).is("not_found") {
-		// Servers without this path report their cluster in the list of members.
-		err = m.exchange(ctx, httpRequest{path: "/v1/members?stale=true", need: need}, &w)
-	}
 	return w, err
 }
 

@@ -3,8 +3,7 @@ package tenure
 // This file notices that the member of a waiting acquire has fallen silent.
 //
 // The sign of life is the heartbeat in the acquire's own response, because a probe can reach another
-// member behind the same address. An old member sends no heartbeats, and a proxy may hold them back.
-// So an overdue heartbeat means:
+// member behind the same address. A proxy may hold heartbeats back, so an overdue heartbeat means:
 //
 //	the request has had a heartbeat   the member is silent
 //	it has had none                   probe the endpoint, once an interval
@@ -39,7 +38,7 @@ func newMonitor(ctx context.Context, cancel context.CancelCauseFunc, c *cluster,
 	ttl := time.Duration(r.body.TTL) * time.Millisecond
 	m := &monitor{cluster: c, attempt: a, ctx: ctx, cancel: cancel}
 	m.interval = min(max(ttl, heartbeatIntervalMin), heartbeatIntervalMax)
-	if !r.isRepeated && c.hasVersion(heartbeatsVersion) {
+	if !r.isRepeated {
 		// After a later repeat, the outcome of a timeout would be unknown.
 		m.repeatUntil = min(r.waitEnd, r.deadline) - acquireMargin
 	}

@@ -35,7 +35,7 @@ type Occurrence struct {
 //
 // After a success, OnceFor waits through an outage until the cluster has recorded the run, ctx ends,
 // or the client closes. The error is that of [Client.Do], or the failure to record the run. If the
-// job returns nil after ctx has ended, the error matches ctx.Err(). OnceFor needs cluster version 3.
+// job returns nil after ctx has ended, the error matches ctx.Err().
 func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ...Option) (Occurrence, error) {
 	result := Occurrence{Key: key}
 	o, err := c.options([]string{name}, opts)
@@ -56,12 +56,6 @@ func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ..
 	defer end()
 	defer c.allowFinish(call, o.finishWithin)()
 	ctx = call.ctx
-	w, err := c.requireVersion(ctx, o, cooldownsVersion)
-	if err != nil {
-		return result, err
-	}
-	r.canReport = max(w.ClusterVersion, w.ClusterVersionMax) >= reportsVersion
-	r.canReportTimeouts = w.ClusterVersion >= schedulesVersion
 	done, err := r.prepare(ctx)
 	if done != nil {
 		result.DoneBy, result.DoneAgo = done.Holder, done.Ago.Duration()
@@ -79,9 +73,6 @@ type jobRun struct {
 	client    *Client
 	name, key string
 	cooldown  time.Duration // how long the marker remembers the occurrence
-	canReport bool          // the server may know reports
-
-	canReportTimeouts bool // the cluster knows their outcomes
 
 	marker    *Lease
 	lease     *Lease    // of name
@@ -150,7 +141,7 @@ func (r *jobRun) lockName(ctx context.Context) (err error) {
 		return fmt.Errorf("tenure: occurrence %q has not started, because lease %q is in a cooldown. "+
 			"Use another name, or end it with `tenure revoke --now`: %w", r.key, r.name, err)
 	} else if err != nil {
-		if problemOf(err).is("still_held") && r.canReportTimeouts {
+		if problemOf(err).is("still_held") {
 			r.startedAt = time.Now()
 			r.report(ctx, r.marker, jobEnd{outcome: outcomeWaitTimedOut})
 		}
@@ -192,22 +183,6 @@ func (r *jobRun) checkCooldownLimit(ctx context.Context) error {
 			"`tenure namespace set --release-cooldown-max`", r.cooldown, r.client.namespace, state.Limit.Duration())
 	}
 	return r.lease.Err()
-}
-
-// requireVersion rejects an old cluster before the job runs, instead of at the release after it.
-// It waits for the cluster as long as the call would wait for a lease.
-func (c *Client) requireVersion(ctx context.Context, o options, version int) (w welcome, err error) {
-	if o.isService && c.cluster.hasVersion(schedulesVersion) && c.cluster.isConnected() {
-		return welcome{ClusterVersion: schedulesVersion}, nil // This halves the requests of an idle schedule.
-	}
-	hello := request{path: fmt.Sprint(pathHello, "?needs=", version), deadline: max(c.deadline(), o.waitEnd)}
-	hello.waits, hello.triesAllMembers = o.timeout != 0, o.isService
-	if err = c.fetchWith(ctx, hello, &w); problemOf(err).is("not_found") {
-		message := fmt.Sprintf("this job needs cluster version %d: upgrade all servers, then run `tenure members upgrade`", version)
-		return w, &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
-	}
-	c.cluster.noteVersion(w)
-	return w, err
 }
 
 // spendMarker records the occurrence as done before the job starts. After an error, the job must not

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 
 	"tenure/internal/clock"
 )
@@ -31,31 +30,6 @@ type scheduleStep struct {
 	Register bool     `json:"register"`
 }
 
-// stepPath chooses the call for each step anew, because the cluster may have been upgraded.
-func (s *scheduler) stepPath() string {
-	if s.client.cluster.hasVersion(plansVersion) {
-		return "/v1/jobs/plan?" + s.planQuery().Encode()
-	}
-	if s.attempts != nil {
-		s.versionWarning.Do(func() {
-			s.client.log.Warn("tenure: WithAttempts needs cluster version 12; until the upgrade, "+
-				"each replica tries an occurrence once", "job", s.name)
-		})
-	}
-	return "/v1/schedule?" + s.query.Encode()
-}
-
-func (s *scheduler) planQuery() url.Values {
-	query := maps.Clone(s.query)
-	if s.attempts != nil {
-		query.Set("attempts", fmt.Sprint(*s.attempts))
-	}
-	if s.retryAfter != nil {
-		query.Set("retry_after_ms", fmt.Sprint(s.retryAfter.Milliseconds()))
-	}
-	return query
-}
-
 // register tells the cluster the job's schedule. After a failure, the next plan asks for it again.
 func (s *scheduler) register(ctx context.Context, step scheduleStep) {
 	_, _, err := s.client.cluster.send(ctx, request{
@@ -72,12 +46,12 @@ func (s *scheduler) register(ctx context.Context, step scheduleStep) {
 
 // askToStart returns nil if a run that holds both leases may start.
 func (r *jobRun) askToStart(ctx context.Context) error {
-	if r.scheduler == nil || !r.client.cluster.hasVersion(plansVersion) {
+	if r.scheduler == nil {
 		return nil
 	}
 	ctx, cancel := whileHeld(ctx, r.lease)
 	defer cancel()
-	query := r.scheduler.planQuery()
+	query := maps.Clone(r.scheduler.query)
 	query.Set("key", r.key)
 	read := request{
 		path: "/v1/jobs/may-start?" + query.Encode(), deadline: clock.Now() + verdictWaitMax,

@@ -88,10 +88,7 @@ func (c *Client) shardOptions(name string, count int, opts []Option) (options, e
 // workerName waits for a member's welcome, and returns the holder name for one call of Shards. Calls
 // with the same name would count as one worker.
 func (c *Client) workerName(ctx context.Context, pool string, o options) (string, error) {
-	err := c.keepTrying(ctx, pool, func() error {
-		_, _, err := c.cluster.send(ctx, request{deadline: clock.Never, waits: true, triesAllMembers: true})
-		return err
-	})
+	err := c.keepTrying(ctx, pool, func() error { return c.cluster.awaitMember(ctx) })
 	holder := c.cluster.defaultHolder()
 	if o.holder != nil {
 		holder = *o.holder
@@ -284,8 +281,6 @@ func (w *shardWorker) notePollFailure(err error) {
 	case w.ctx.Err() != nil:
 	case w.client.cluster.otherCluster() != nil:
 		w.end(w.client.cluster.otherCluster())
-	case problem.is("not_found"):
-		w.warn("the shards are not balanced: upgrade all members")
 	case problem.isRefusal():
 		w.warn("the shards are not balanced: " + problem.Code)
 	}

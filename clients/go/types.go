@@ -24,7 +24,7 @@ type Grant struct {
 	Value     string `json:"value"`
 	TTL       Millis `json:"ttl_ms"`
 	Remaining Millis `json:"remaining_ms"`
-	// HeldFor is the age of the grant. It is 0 for a grant made below cluster version 3.
+	// HeldFor is the age of the grant.
 	HeldFor Millis `json:"held_for_ms"`
 	// Confirmed is false until a holder from the queue has accepted the grant.
 	Confirmed bool `json:"confirmed"`
@@ -76,7 +76,7 @@ type Waiter struct {
 	Holder string `json:"holder"`
 	// Connected is false while the waiter is skipped. It keeps its place if it returns within 5 s.
 	Connected bool `json:"connected"`
-	// Waited is the time in the queue so far. Older servers do not report it.
+	// Waited is the time in the queue so far.
 	Waited Millis `json:"waited_ms"`
 	// Exact is false if Waited is only a lower bound, as after a change of the leader.
 	Exact bool `json:"exact"`

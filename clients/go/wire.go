@@ -15,14 +15,12 @@ const (
 	pathRelease  = "/v1/release"
 	pathTransfer = "/v1/transfer"
 	pathRevoke   = "/v1/revoke"
-	pathReport   = "/v1/report"
 
-	pathReportAttempt = "/v1/jobs/report"
-	pathRegisterJob   = "/v1/jobs/register"
+	pathReport      = "/v1/jobs/report"
+	pathRegisterJob = "/v1/jobs/register"
 )
 
-func isReport(path string) bool      { return path == pathReport || path == pathReportAttempt }
-func hasEmptyReply(path string) bool { return isReport(path) || path == pathRegisterJob }
+func hasEmptyReply(path string) bool { return path == pathReport || path == pathRegisterJob }
 
 // command is the body of a call that changes state.
 type command struct {
@@ -54,7 +52,7 @@ type command struct {
 	Zone       string `json:"zone,omitempty"`
 	Date       int64  `json:"now_ms,omitempty"`
 
-	// The fields of pathReportAttempt.
+	// The fields around a report.
 	Report   *command `json:"report,omitempty"`
 	Reason   string   `json:"reason,omitempty"`
 	MaxTime  int64    `json:"max_time_ms,omitempty"`
@@ -76,7 +74,7 @@ type reply struct {
 // fits reports whether r is about the leases or the token that c names.
 func (r reply) fits(c *command) bool {
 	switch {
-	case c.Occurrence != "" || c.Report != nil || c.Cron != "":
+	case c.Report != nil || c.Cron != "":
 		return true // The response to a report or a registration names nothing.
 	case c.Token != 0:
 		return r.Token == c.Token && (c.TTL == 0 || r.TTL > 0)

@@ -77,9 +77,8 @@ func (j firedJob) requestRun(ctx context.Context) (key string, _ error) {
 	for ; ctx.Err() == nil; time.Sleep(pollInterval) {
 		var run struct{ Key string }
 		err := j.send(ctx, http.MethodPost, "run", body, &run)
-		// A server that lacks the route names no field.
 		var refusal *tenure.Error
-		isUnregistered := errors.As(err, &refusal) && refusal.Code == "not_found" && refusal.Field == "name"
+		isUnregistered := errors.As(err, &refusal) && refusal.Code == "not_found"
 		if !isUnregistered && ctx.Err() == nil {
 			return run.Key, err
 		}

@@ -10,7 +10,7 @@ import (
 const (
 	// A member closes an authenticated connection that has been idle for 5 minutes.
 	idleTimeout = 290 * time.Second
-	// An older or crowded member closes it after 10 s, and a proxy may drop it without notice. A
+	// A crowded member closes it after 10 s, and a proxy may drop it without notice. A
 	// request on such a connection is lost, so only a keep-alive uses one that is idle for longer.
 	staleAfter = 8 * time.Second
 	// A pool has up to idleMax idle connections. Those beyond idleKept stay for surplusTimeout.
