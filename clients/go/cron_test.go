@@ -19,10 +19,10 @@ const everyMinute = "* * * * *"
 func (f fixture) seed() {
 	lease := must(f.Lock(ctx, "a", longTTL))
 	at := time.Now().UTC().Add(-5 * time.Minute)
-	body := fmt.Sprintf(`{"namespace":%q, "name":"a", "token":"%d", "occurrence":%q, "started_at_ms":%d,
-		"ran_ms":1, "outcome":"succeeded", "cron":%q, "zone":"UTC"}`,
+	body := fmt.Sprintf(`{"report": {"namespace":%q, "name":"a", "token":"%d", "occurrence":%q, "started_at_ms":%d,
+		"ran_ms":1, "outcome":"succeeded", "cron":%q, "zone":"UTC"}}`,
 		f.config.Namespace, lease.Token(), at.Format("2006-01-02T15:04"), at.UnixMilli(), everyMinute)
-	response := must(http.Post("http://"+f.config.Endpoints[0]+"/v1/report", "application/json", strings.NewReader(body)))
+	response := must(http.Post("http://"+f.config.Endpoints[0]+"/v1/jobs/report", "application/json", strings.NewReader(body)))
 	response.Body.Close()
 	equal(f.t, response.StatusCode, http.StatusNoContent)
 	check(lease.Unlock(ctx))
