@@ -84,17 +84,13 @@ func nameOrVariable(given, variable string, limit int) (string, error) {
 	if given != "" || !isSet {
 		return given, nil
 	}
-	// An empty value is often a failed substitution. With the default namespace instead, this program
-	// could run beside the holder in the intended one.
-	shown := strconv.Quote(value)
-	if len(value) > limit || credentials.IsSecret(value) {
-		shown = fmt.Sprint(len(value), " bytes long") // It may be a misplaced secret.
-	}
 	if isName(value, limit) {
 		return value, nil
 	}
-	return "", invalid("bad_name", "%s is %s: give 1 to %d bytes of UTF-8 without surrounding "+
-		`white space, invisible characters or the segments "." and "..", or unset it`, variable, shown, limit)
+	// An empty value is often a failed substitution. With the default namespace instead, this program
+	// could run beside the holder in the intended one. The error omits the value, which may be a secret.
+	return "", invalid("bad_name", "%s is not a valid name: give 1 to %d bytes of UTF-8 without surrounding "+
+		`white space, invisible characters or the segments "." and "..", or unset it`, variable, limit)
 }
 
 func (c Config) cluster() (*cluster, error) {
@@ -128,27 +124,24 @@ func (c Config) endpoints() ([]*url.URL, error) {
 	if c.usesAccessEndpoints() {
 		return accessEndpoints(c.access)
 	}
-	return parseEndpoints(cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400"))
+	if list := c.endpointList(); list != "" {
+		return parseEndpoints("Config.Endpoints", list)
+	}
+	return parseEndpoints("TENURE_ENDPOINTS", cmp.Or(os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400"))
 }
 
 func accessEndpoints(access credentials.AccessFile) ([]*url.URL, error) {
-	endpoints, err := parseEndpoints(strings.Join(access.Endpoints, ","))
-	if err != nil { // The error quotes the endpoint.
-		return nil, fmt.Errorf(`%s: "endpoints" has a malformed entry: `+
-			"write HOST:PORT, or https://HOST:PORT for TLS", access)
-	}
-	return endpoints, nil
+	return parseEndpoints(access.Field("endpoints"), strings.Join(access.Endpoints, ","))
 }
 
-func parseEndpoints(list string) ([]*url.URL, error) {
-	if credentials.IsSecret(list) || strings.Contains(list, "@") {
-		return nil, errors.New("an endpoint contains a credential: use Config.Credential or TENURE_CREDENTIAL")
-	}
+// parseEndpoints quotes no entry in its error, because an entry may contain a password.
+func parseEndpoints(setting, list string) ([]*url.URL, error) {
 	var endpoints []*url.URL
 	for text := range strings.SplitSeq(list, ",") {
 		endpoint, ok := parseEndpoint(strings.TrimSpace(text))
 		if !ok {
-			return nil, fmt.Errorf("endpoint %q is malformed: write HOST:PORT, or https://HOST:PORT for TLS", text)
+			return nil, fmt.Errorf("%s: entry %d is not an endpoint: write HOST:PORT, or https://HOST:PORT for TLS",
+				setting, len(endpoints)+1)
 		}
 		endpoints = append(endpoints, endpoint)
 	}
@@ -160,7 +153,7 @@ func parseEndpoint(text string) (*url.URL, bool) {
 		text = "http://" + text
 	}
 	u, err := url.Parse(strings.TrimSuffix(text, "/"))
-	if err != nil || u.Hostname() == "" || u.RawQuery+u.Fragment != "" || !isPrefix(u.EscapedPath()) {
+	if err != nil || u.User != nil || !isHost(u.Hostname()) || u.RawQuery+u.Fragment != "" || !isPrefix(u.EscapedPath()) {
 		return nil, false
 	}
 	scheme := map[string]string{"http": "http", "ws": "http", "https": "https", "wss": "https"}[u.Scheme]
@@ -169,6 +162,12 @@ func parseEndpoint(text string) (*url.URL, bool) {
 	lacksBrackets := strings.Contains(u.Hostname(), ":") && u.Host[0] != '['
 	ok := scheme != "" && err == nil && number != 0 && !lacksBrackets
 	return &url.URL{Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port), Path: u.Path}, ok
+}
+
+// isHost applies the limit of DNS for a label. That also keeps a pasted token from the resolver.
+func isHost(host string) bool {
+	isTooLong := func(label string) bool { return len(label) > hostLabelMax }
+	return host != "" && !slices.ContainsFunc(strings.Split(host, "."), isTooLong)
 }
 
 var pathSegments = regexp.MustCompile(`^(/[\w.~-]+)*$`)
@@ -206,13 +205,13 @@ func (c Config) hasCertificate() bool {
 // tlsSource returns a function that supplies the TLS settings of each new connection.
 func (c Config) tlsSource(endpoints []*url.URL) (func(time.Duration) *tls.Config, error) {
 	files := credentials.Files{
-		CA:     cmp.Or(c.CAFile, os.Getenv("TENURE_CA")),
-		Cert:   cmp.Or(c.CertFile, os.Getenv("TENURE_CERT")),
-		Key:    cmp.Or(c.KeyFile, os.Getenv("TENURE_KEY")),
+		CA:     credentials.ChooseFile(c.CAFile, "CAFile", "TENURE_CA"),
+		Cert:   credentials.ChooseFile(c.CertFile, "CertFile", "TENURE_CERT"),
+		Key:    credentials.ChooseFile(c.KeyFile, "KeyFile", "TENURE_KEY"),
 		Access: c.access,
 	}
 	if !slices.ContainsFunc(endpoints, usesTLS) {
-		if c.TLS != nil || cmp.Or(files.CA, files.Cert, files.Key) != "" {
+		if c.TLS != nil || cmp.Or(files.CA.Path, files.Cert.Path, files.Key.Path) != "" {
 			return nil, errors.New("certificates are set, but no endpoint uses TLS: add https://, or unset them")
 		}
 		return nil, nil

@@ -16,14 +16,13 @@ import (
 // A warning comes once in a process, so all runs of the test share this log.
 var misspellings strings.Builder
 
-func TestOnlyVariablesThatResembleOursAreReported(t *testing.T) {
+func TestOnlyAMisspelledNamespaceVariableIsReported(t *testing.T) {
 	config := tenure.Config{
 		Endpoints: []string{shared.members[0].Clients},
 		Logger:    slog.New(slog.NewTextHandler(&misspellings, nil)),
 	}
 	for name, isReported := range map[string]bool{
-		"TENUER_TOKEN": true, "TENUR_TOKEN": true, "tenure_tokn": true,
-		"SECURE_TOKEN": false, "VENTURE_TOKEN": false,
+		"TENURE_NAMSPACE": true, "TENURE_NS": true, "TENURE_TOKN": false, "VENTURE_NS": false,
 	} {
 		t.Setenv(name, "1")
 		open(t, config)

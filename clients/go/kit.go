@@ -12,7 +12,7 @@ import (
 
 func init() {
 	kit.PlainEndpoint = func(text string) (string, bool) {
-		endpoints, err := parseEndpoints(text)
+		endpoints, err := parseEndpoints("the test server", text)
 		if err != nil || len(endpoints) != 1 || usesTLS(endpoints[0]) {
 			return "", false
 		}
@@ -24,7 +24,7 @@ func init() {
 		if err != nil {
 			return nil, "", err
 		}
-		endpoints, err := parseEndpoints(endpoint)
+		endpoints, err := parseEndpoints("the test server", endpoint)
 		if err != nil {
 			return nil, "", err
 		}

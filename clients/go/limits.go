@@ -18,6 +18,7 @@ const (
 	namespaceMax = 64  // bytes
 	holderMax    = 256 // bytes
 	nameMax      = 256 // bytes
+	hostLabelMax = 63  // bytes
 	messageMax   = 200 // bytes of an error's message in a report
 
 	confirmationMin = 500 * time.Millisecond

@@ -5,9 +5,7 @@ package tenuretest
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 
-	"tenure/internal/credentials"
 	"tenure/internal/kit"
 )
 
@@ -19,12 +17,8 @@ const (
 
 func attach(s *Server, value string) error {
 	endpoint, ok := kit.PlainEndpoint(value)
-	if !ok {
-		fault := fmt.Sprintf("is %q", value)
-		if credentials.IsSecret(value) || strings.Contains(value, "@") {
-			fault = "contains a credential"
-		}
-		return fmt.Errorf("%s %s: give one HOST:PORT without TLS or credentials, or unset it", sharedVariable, fault)
+	if !ok { // The value may contain a password.
+		return fmt.Errorf("%s must be one HOST:PORT without TLS or credentials: correct it, or unset it", sharedVariable)
 	}
 	s.Endpoint = endpoint
 	s.sharedNamespace = fmt.Sprintf("test-%016x", rand.Uint64())

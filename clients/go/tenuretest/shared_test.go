@@ -94,9 +94,9 @@ func TestUnusableSharedServerIsReported(t *testing.T) {
 	address := other.Listener.Addr().String()
 	for value, want := range map[string]string{
 		other.URL:               `is "VALUE", but`,
-		"https://" + address:    `is "VALUE": give`,
-		address + "," + address: `is "VALUE": give`,
-		"me:secret@" + address:  "contains a credential: give",
+		"https://" + address:    "must be one HOST:PORT",
+		address + "," + address: "must be one HOST:PORT",
+		"me:secret@" + address:  "must be one HOST:PORT",
 	} {
 		t.Setenv("TENURE_TEST_SERVER", value)
 		want = "TENURE_TEST_SERVER " + strings.ReplaceAll(want, "VALUE", value)

@@ -1,85 +1,87 @@
-// Package credentials loads bearer tokens and certificates. No error quotes a secret.
+// Package credentials loads bearer tokens and certificates. A message names the setting, and quotes
+// neither the content nor the path, because the path may be a pasted secret.
 package credentials
 
 import (
-	"bytes"
-	"encoding/base64"
-	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"regexp"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
-	"unicode/utf16"
+	"unicode/utf8"
 )
 
-var (
-	pemBlock   = regexp.MustCompile(`(?s)-----BEGIN ([^-\r\n]+)-----(.*?)-----END [^-\r\n]+-----`)
-	lineBreaks = regexp.MustCompile(`\s|\\r|\\n`)
-)
+// File is a file that a setting names.
+type File struct {
+	Setting string // a variable, or a field of Config
+	Path    string // "" if the setting is unset
+}
 
-// readText reads a file in UTF-8 or, with a byte-order mark, UTF-16.
-func readText(path string) (string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil && mayBeContent(path) {
-		return "", errors.New("expected a path, but got a file's content: write it to a file with mode 0600")
+// ChooseFile returns the file that a field of Config names, or else that of the variable.
+func ChooseFile(path, field, variable string) File {
+	if path != "" {
+		return File{Setting: "Config." + field, Path: path}
 	}
+	return fileInVariable(variable)
+}
+
+func fileInVariable(variable string) File { return File{Setting: variable, Path: os.Getenv(variable)} }
+
+// String names the file in messages.
+func (f File) String() string { return "the file in " + f.Setting }
+
+// locate returns the file for later reads, and whether it allows them.
+func (f File) locate() (File, bool) {
+	info, err := os.Stat(f.Path)
+	isRegular := err == nil && info.Mode().IsRegular() // A pipe has no second content.
+	if absolute, err := filepath.Abs(f.Path); err == nil && isRegular {
+		f.Path = absolute // The program may change its working directory.
+	}
+	return f, isRegular
+}
+
+// read returns the text without a byte-order mark.
+func (f File) read() (string, error) {
+	data, err := os.ReadFile(f.Path)
 	if err != nil {
-		return "", err
+		// Unwrap drops the *fs.PathError, which has the path.
+		return "", fmt.Errorf("%s must be a file's path: %w", f.Setting, errors.Unwrap(err))
 	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(data) >= 2 && order.Uint16(data) == 0xfeff {
-			units := make([]uint16, len(data)/2-1)
-			err := binary.Read(bytes.NewReader(data[2:]), order, units)
-			return string(utf16.Decode(units)), err
-		}
+	if !utf8.Valid(data) {
+		return "", fmt.Errorf("%s is not UTF-8; save it as UTF-8", f)
 	}
 	return strings.TrimPrefix(string(data), "\ufeff"), nil
 }
 
-// reported has the paths that a warning has named.
+// reported has each File that a warning has named.
 var reported sync.Map
 
-// readSecret is readText for a file that other users must not be able to change. If they can read
-// it, it warns once: Kubernetes and Docker mount secrets with mode 0644 or 0444.
-func readSecret(path string, log *slog.Logger) (string, error) {
-	info, err := os.Stat(path)
+// readSecret is read for a file that other users must not be able to change. If they can read it,
+// it warns once: Kubernetes and Docker mount secrets with mode 0644 or 0444.
+func (f File) readSecret(log *slog.Logger) (string, error) {
+	info, err := os.Stat(f.Path)
 	if err == nil && info.Mode().IsRegular() && info.Mode()&0o037 != 0 && runtime.GOOS != "windows" {
 		mode := fmt.Sprintf("%04o", info.Mode().Perm())
 		if info.Mode()&0o022 != 0 {
-			return "", fmt.Errorf("other users can change %s (mode %s): use chmod 600", path, mode)
+			return "", fmt.Errorf("other users can change %s (mode %s): use chmod 600", f, mode)
 		}
-		if _, isKnown := reported.LoadOrStore(path, true); !isKnown {
-			log.Warn("tenure: other users can read a secret file; use chmod 600", "file", path, "mode", mode)
+		if _, isKnown := reported.LoadOrStore(f, true); !isKnown {
+			log.Warn("tenure: other users can read a secret file; use chmod 600", "setting", f.Setting, "mode", mode)
 		}
 	}
-	return readText(path)
+	return f.read()
 }
 
-// readPEM reads a PEM file, and restores the line breaks that secret stores drop or escape.
-func readPEM(path string, read func(string) (string, error)) ([]byte, error) {
-	text, err := read(path)
-	if err != nil {
-		return nil, err
+// isCompletePEM reports whether every block can be decoded. Go's loaders skip the others, and would
+// accept a half-written list of certificates.
+func isCompletePEM(text string) bool {
+	blocks := 0
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		blocks++
 	}
-	blocks := pemBlock.FindAllStringSubmatch(text, -1)
-	if len(blocks) == 0 || len(blocks) != strings.Count(text, "-----BEGIN ") {
-		return nil, fmt.Errorf("%s is not a complete PEM file: a BEGIN or END line is missing", path)
-	}
-	var repaired []byte
-	for _, block := range blocks {
-		if strings.Contains(block[0], "ENCRYPTED") {
-			return nil, fmt.Errorf("%s is encrypted: store the key without a password, with mode 0600", path)
-		}
-		der, err := base64.StdEncoding.DecodeString(lineBreaks.ReplaceAllString(block[2], ""))
-		if err != nil {
-			return nil, fmt.Errorf("%s is damaged: a PEM block is not base64", path)
-		}
-		repaired = append(repaired, pem.EncodeToMemory(&pem.Block{Type: block[1], Bytes: der})...)
-	}
-	return repaired, nil
+	return blocks == strings.Count(text, "-----BEGIN ")
 }

@@ -15,10 +15,10 @@ import (
 	"tenure/internal/refresh"
 )
 
-// Files has the paths of the cluster's CA and, optionally, of a client certificate and its key.
+// Files has the cluster's CA and, optionally, a client certificate and its key.
 type Files struct {
-	CA, Cert, Key string
-	Access        AccessFile // supplies the CA if CA is ""
+	CA, Cert, Key File
+	Access        AccessFile // supplies the CA if CA is unset
 }
 
 // Reloader loads the files, and returns a function that loads them again for a new connection.
@@ -57,48 +57,57 @@ func (f Files) Reloader(log *slog.Logger) (func(timeout time.Duration) *tls.Conf
 	}, nil
 }
 
-// caSource returns the arguments of readPEM for the CA.
-func (f Files) caSource(log *slog.Logger) (string, func(string) (string, error)) {
-	if f.CA != "" {
-		return f.CA, readText
-	}
-	return `"ca" in ` + f.Access.String(), func(string) (string, error) {
-		current, err := f.Access.ReadAgain(log)
-		return current.ca, err
-	}
-}
-
 func (f Files) load(log *slog.Logger) (*tls.Config, error) {
-	if f.CA == "" && f.Access.ca == "" {
+	if f.CA.Path == "" && f.Access.ca == "" {
 		return nil, errors.New("an https endpoint needs the cluster's CA: set Config.CAFile or TENURE_CA")
 	}
-	if (f.Cert == "") != (f.Key == "") {
+	if (f.Cert.Path == "") != (f.Key.Path == "") {
 		return nil, errors.New("set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither")
 	}
-	source, read := f.caSource(log)
-	ca, err := readPEM(source, read)
+	roots, err := f.loadCA(log)
 	if err != nil {
-		return nil, fmt.Errorf("CA: %w", err)
+		return nil, err
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
-	if !config.RootCAs.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("CA: %s contains no valid certificate", source)
-	}
-	if f.Cert == "" {
+	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}
+	if f.Cert.Path == "" {
 		return config, nil
 	}
-	cert, err := readPEM(f.Cert, readText)
+	cert, err := f.Cert.read()
 	if err != nil {
-		return nil, fmt.Errorf("client certificate: %w", err)
+		return nil, err
 	}
-	key, err := readPEM(f.Key, func(path string) (string, error) { return readSecret(path, log) })
+	key, err := f.Key.readSecret(log)
 	if err != nil {
-		return nil, fmt.Errorf("client key: %w", err)
+		return nil, err
 	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return nil, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
+	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+	if err != nil || !isCompletePEM(cert) { // err can quote the files.
+		return nil, fmt.Errorf("%s must hold a certificate in PEM, and %s must hold that certificate's "+
+			"private key in PEM, without a password", f.Cert, f.Key)
 	}
 	config.Certificates = []tls.Certificate{pair}
 	return config, nil
+}
+
+func (f Files) loadCA(log *slog.Logger) (*x509.CertPool, error) {
+	if f.CA.Path == "" {
+		current, err := f.Access.ReadAgain(log)
+		if err != nil {
+			return nil, err
+		}
+		return parseCA(current.Field("ca"), current.ca)
+	}
+	text, err := f.CA.read()
+	if err != nil {
+		return nil, err
+	}
+	return parseCA(f.CA.String(), text)
+}
+
+func parseCA(source, text string) (*x509.CertPool, error) {
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(text)) || !isCompletePEM(text) {
+		return nil, fmt.Errorf("%s must hold complete certificates in PEM, with their line breaks", source)
+	}
+	return roots, nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -19,14 +18,12 @@ import (
 
 const (
 	tokenPrefix        = "tenure-token-"
+	jwtPrefix          = "eyJ"
 	tokenLength        = 103 // of a token that a cluster has issued
 	signatureLengthMin = 86  // of a JWT: 64 bytes in base64url
 )
 
-var (
-	jwtPattern   = regexp.MustCompile(`\beyJ[\w-]*\.[\w-]+\.[\w-]+`)
-	tokenPattern = regexp.MustCompile("^(" + tokenPrefix + "[A-Za-z0-9-]+|" + jwtPattern.String() + ")$")
-)
+var tokenPattern = regexp.MustCompile(`^[!-~]+$`)
 
 // Token is the source of a bearer token. The zero value has none.
 type Token struct {
@@ -35,7 +32,7 @@ type Token struct {
 }
 
 type tokenFile struct {
-	path   string
+	source File
 	read   func() (string, error)
 	log    *slog.Logger
 	loaded *refresh.Value[string]
@@ -49,37 +46,27 @@ func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 		t.first, err = parseToken("Config.Credential", given)
 	} else if text := os.Getenv("TENURE_CREDENTIAL"); text != "" {
 		t.first, err = parseToken("TENURE_CREDENTIAL", text)
-	} else if path := os.Getenv("TENURE_TOKEN_FILE"); path != "" {
-		return followFile(path, log)
-	} else if text := os.Getenv("TENURE_TOKEN"); hasToken(text) {
+	} else if file := fileInVariable("TENURE_TOKEN_FILE"); file.Path != "" {
+		return followFile(file, log)
+	} else if text := os.Getenv("TENURE_TOKEN"); isBearerToken(text) {
 		// The form matters, because `tenure run` puts the fencing token in this variable.
 		t.first, err = parseToken("TENURE_TOKEN", text)
 	}
 	return t, err
 }
 
-func followFile(path string, log *slog.Logger) (Token, error) {
-	path, isRegular := locate(path)
-	read := func() (string, error) { return readToken(path, log) }
+func followFile(file File, log *slog.Logger) (Token, error) {
+	file, isRegular := file.locate()
+	read := func() (string, error) { return readToken(file, log) }
 	first, err := read()
 	if !isRegular {
 		return Token{first: first}, err
 	}
-	return newFileToken(first, path, log, read), err
+	return newFileToken(first, file, log, read), err
 }
 
-func newFileToken(first, path string, log *slog.Logger, read func() (string, error)) Token {
-	return Token{first, &tokenFile{path: path, read: read, log: log, loaded: refresh.Of(first)}}
-}
-
-// locate returns the path for later reads, and whether the file allows them.
-func locate(path string) (string, bool) {
-	info, err := os.Stat(path)
-	isRegular := err == nil && info.Mode().IsRegular() // A pipe has no second content.
-	if absolute, err := filepath.Abs(path); err == nil && isRegular {
-		path = absolute // The program may change its working directory.
-	}
-	return path, isRegular
+func newFileToken(first string, source File, log *slog.Logger, read func() (string, error)) Token {
+	return Token{first, &tokenFile{source: source, read: read, log: log, loaded: refresh.Of(first)}}
 }
 
 // IsSet reports whether there is a token.
@@ -123,7 +110,7 @@ func (t Token) reload() (string, error) {
 	t.file.readAt.Store(int64(clock.Now()))
 	token, err := t.file.read()
 	if err == nil && isCutOff(token, t.first) {
-		err = fmt.Errorf("%s has only a part of a token", t.file.path)
+		err = fmt.Errorf("%s has only a part of a token", t.file.source)
 	}
 	if err != nil && !t.file.warned.Swap(true) {
 		t.file.log.Warn("tenure: the token file is unusable; keeping the previous token", "error", err)
@@ -131,31 +118,33 @@ func (t Token) reload() (string, error) {
 	return token, err
 }
 
-// isCutOff reports whether a well-formed token is too short to replace previous.
+// isCutOff reports whether a token is too short to replace previous.
 func isCutOff(token, previous string) bool {
-	if parts := strings.Split(token, "."); len(parts) == 3 {
-		return len(parts[2]) < signatureLengthMin
+	if strings.HasPrefix(token, jwtPrefix) {
+		parts := strings.Split(token, ".")
+		return len(parts) != 3 || len(parts[2]) < signatureLengthMin
 	}
 	return len(token) < min(len(previous), tokenLength)
 }
 
-// hasToken reports whether text contains a token or a JWT.
-func hasToken(text string) bool {
-	return strings.Contains(text, tokenPrefix) || jwtPattern.MatchString(text)
+// isBearerToken tells a token or a JWT from a fencing token.
+func isBearerToken(text string) bool {
+	return strings.Contains(text, tokenPrefix) || strings.Contains(text, jwtPrefix)
 }
 
-func readToken(path string, log *slog.Logger) (string, error) {
-	text, err := readSecret(path, log)
+func readToken(file File, log *slog.Logger) (string, error) {
+	text, err := file.readSecret(log)
 	if err != nil {
-		return "", fmt.Errorf("TENURE_TOKEN_FILE: %w", err)
+		return "", err
 	}
-	return parseToken(path, text)
+	return parseToken(file.String(), text)
 }
 
 func parseToken(source, text string) (string, error) {
-	text = strings.Trim(text, "\ufeff \t\r\n")
+	text = strings.TrimSpace(text)
 	if !tokenPattern.MatchString(text) {
-		return "", fmt.Errorf("%s has no valid token: create one with `tenure token create`", source)
+		return "", fmt.Errorf("%s must hold only a token, which is one word of visible ASCII: "+
+			"create one with `tenure token create`", source)
 	}
 	return text, nil
 }
