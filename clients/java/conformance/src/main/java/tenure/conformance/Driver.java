@@ -102,7 +102,7 @@ public final class Driver {
       case "acquire" -> locks.acquire(request);
       case "with_lock" -> locks.workUnderLock(request);
       case "cycles" -> locks.cycles(request);
-      case "occurrence" -> fields.has("each") ? Request.error("unsupported") : jobs.start(request);
+      case "occurrence" -> jobs.start(request);
       case "lead" -> tasks.lead(request);
       case "schedule" -> tasks.schedule(request);
       case "schedules" -> tasks.scheduleMany(request);

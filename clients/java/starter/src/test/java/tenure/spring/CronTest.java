@@ -65,7 +65,7 @@ class CronTest {
     String query = "cron=" + URLEncoder.encode(cron, StandardCharsets.UTF_8).replace("+", "%20");
     query += "&zone=UTC&name=cron&namespace=" + server.namespace();
     query += "&now_ms=%1$d&started_ms=%1$d&repeat=true".formatted(System.currentTimeMillis());
-    URI uri = URI.create("http://" + server.endpoint() + "/v1/schedule?" + query);
+    URI uri = URI.create("http://" + server.endpoint() + "/v1/jobs/plan?" + query);
     HttpRequest request = HttpRequest.newBuilder(uri).build();
     var response = http.send(request, HttpResponse.BodyHandlers.ofString());
     assertThat(response.statusCode() == 200 || response.body().contains("cron expression"))

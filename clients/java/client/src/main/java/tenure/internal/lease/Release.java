@@ -26,8 +26,7 @@ record Release(Session session, JsonObject grant, long ttl, Promise<Boolean> res
   }
 
   private void onFailure(Failure failure, boolean mayKeep, long end) {
-    boolean isCooldownRefused =
-        failure.hasCode("bad_ttl", "bad_request", "version", "full", "forbidden");
+    boolean isCooldownRefused = failure.hasCode("bad_ttl", "bad_request", "full", "forbidden");
     if (isCooldownRefused && mayKeep) {
       keepUntil(end);
       result.complete(true);

@@ -241,14 +241,15 @@ public final class Call {
         long least = wasSent ? Backoff.FIRST_MS : 1;
         request.put("timeout_ms", Math.min(WAIT_MS_MAX, Math.max(least, waitUntil - now)));
       }
-      if (session.version() >= Session.DIRECT_SINCE) {
-        request.put("direct", true);
-      }
+      request.put("direct", true);
     } else if (verb.hasEffect()) {
       request.put("deadline_ms", Math.min(DEADLINE_MS_MAX, deadline - now));
     }
-    if (verb != Verb.ACQUIRE || session.version() < Session.SCHEDULES_SINCE) {
+    if (verb != Verb.ACQUIRE) {
       request.put("standby", null);
+    }
+    if (request.has("now_ms")) {
+      request.put("now_ms", System.currentTimeMillis()); // The call may have waited for a link.
     }
     return request;
   }
@@ -297,9 +298,6 @@ public final class Call {
     JsonObject content = reply.object(verb.reply);
     if (!verb.isStanding()) {
       session.recordResponseTime(Clock.now() - attempt.sentAt());
-    }
-    if (verb == Verb.HELLO) {
-      session.links.learnVersion(content);
     }
     String seq = attempt.request().optionalString("seq");
     if (!isFinished && Objects.equals(seq, body.optionalString("seq"))) {

@@ -13,7 +13,6 @@ import org.jspecify.annotations.Nullable;
 import tenure.internal.config.Access;
 import tenure.internal.config.Endpoint;
 import tenure.internal.config.Settings;
-import tenure.internal.json.JsonObject;
 import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
 import tenure.internal.loop.Log;
@@ -83,7 +82,6 @@ final class Links {
 
   // Any thread may read these.
   private volatile boolean isConnected;
-  private volatile long version;
   private volatile String outage;
 
   Links(Session session, Loop loop, Settings settings) {
@@ -102,24 +100,12 @@ final class Links {
     return isConnected;
   }
 
-  long version() {
-    return version;
-  }
-
   String describeOutage() {
     return outage;
   }
 
   @Nullable Failure rejection() {
     return rejection;
-  }
-
-  /** A member that lags does not lower the version. */
-  void learnVersion(JsonObject welcome) {
-    long reported = welcome.number("cluster_version", 0);
-    if (reported > version) {
-      version = reported;
-    }
   }
 
   boolean hasAlternative() {
@@ -283,14 +269,12 @@ final class Links {
     if (!ours.equals(theirs)) {
       forgetPredecessor();
     }
-    learnVersion(link.welcome());
     review();
     firstConnection.complete(true);
   }
 
   /** Late replies from before a recovery are not valid in the recovered cluster. */
   private void forgetPredecessor() {
-    version = 0;
     for (Link link : List.copyOf(open)) {
       if (!link.isUsable()) {
         link.close("the client has moved to a recovered cluster");

@@ -13,26 +13,11 @@ import tenure.internal.loop.Promise;
 
 /** The calls and links of one client. */
 public final class Session {
-  /** The first cluster version with cooldowns. */
-  public static final int COOLDOWNS_SINCE = 3;
-
-  /** The first cluster version with reports of jobs. */
-  public static final int REPORTS_SINCE = 6;
-
-  /** The first cluster version with schedules, standbys, and reports of timeouts. */
-  public static final int SCHEDULES_SINCE = 10;
-
-  static final int DIRECT_SINCE = 11;
-
-  /** The first cluster version that decides when a job is tried. No later one matters here. */
-  public static final int PLANS_SINCE = 12;
-
   /** A shaded jar has no manifest of ours to read. A release checks this version. */
   private static final String AGENT = "tenure-java/0.1.5";
 
-  private static final long UPKEEP_MS = 1_000;
-  private static final int UPKEEPS_PER_READ = 2;
-  private static final int UPKEEPS_PER_HELLO = 30;
+  private static final long REFRESH_INTERVAL_MS = 2_000;
+  private static final long REFRESH_TIMEOUT_MS = 1_000;
 
   /** The thread that owns this session. */
   public final Loop loop;
@@ -72,12 +57,12 @@ public final class Session {
     loop = new Loop();
     links = new Links(this, loop, settings);
     loop.post(links::seek);
-    loop.post(() -> keepUp(1));
+    loop.post(this::scheduleRefresh);
     loop.start(this::write);
   }
 
-  /** The body of a {@code hello}. Thread-safe. */
-  public static JsonObject hello() {
+  /** The body of a {@code hello}. */
+  static JsonObject hello() {
     return new JsonObject().put("version", 1).put("agent", AGENT);
   }
 
@@ -99,11 +84,6 @@ public final class Session {
   /** The deadline of an ordinary call that starts now. Thread-safe. */
   public long deadline() {
     return Clock.now() + requestTimeout;
-  }
-
-  /** The highest cluster version that a member has reported, or 0. Thread-safe. */
-  public long version() {
-    return links.version();
   }
 
   /** Whether there is a link to a member that responds. Thread-safe. */
@@ -246,19 +226,15 @@ public final class Session {
     links.flush();
   }
 
-  /** Neither a new token nor an upgrade of the cluster ends a link, so the session polls. */
-  private void keepUp(long count) {
-    loop.timer().after(UPKEEP_MS, () -> keepUp(count + 1));
-    Link link = links.usable();
-    if (link == null) {
-      return;
-    }
-    if (count % UPKEEPS_PER_READ == 0) {
-      loop.await(settings::refresh, UPKEEP_MS, links::review);
-    }
-    boolean isDue = version() == 0 || count % UPKEEPS_PER_HELLO == 0;
-    if (isDue && version() < PLANS_SINCE && link.welcome().has("cluster_version")) {
-      new Call(this, Verb.HELLO, hello(), Clock.now() + UPKEEP_MS).submit();
+  /** A new token ends no link, so the session polls its files. */
+  private void scheduleRefresh() {
+    loop.timer().after(REFRESH_INTERVAL_MS, this::refresh);
+  }
+
+  private void refresh() {
+    scheduleRefresh();
+    if (links.usable() != null) {
+      loop.await(settings::refresh, REFRESH_TIMEOUT_MS, links::review);
     }
   }
 }

@@ -2,18 +2,15 @@ package tenure.internal.session;
 
 /** The calls that this client sends. */
 public enum Verb {
-  HELLO("hello", "welcome", Lane.READ),
   GET("get", "lease", Lane.READ),
   WATCH("watch", "watching", Lane.WATCH),
   CLAIM("claim", "granted", Lane.CLAIM),
   ACQUIRE("acquire", "granted", Lane.WAIT),
   EXTEND("extend", "granted", Lane.EXTEND),
   RELEASE("release", "released", Lane.RELEASE),
-  SCHEDULE("schedule", "schedule", Lane.READ),
   PLAN("plan", "plan", Lane.READ),
   MAY_START("may_start", "verdict", Lane.READ),
   REGISTER_JOB("register_job", "done", Lane.REPORT),
-  REPORT("report", "done", Lane.REPORT),
   REPORT_ATTEMPT("report_attempt", "done", Lane.REPORT);
 
   final String request;

@@ -64,10 +64,7 @@ final class JobAttempt {
       case SHUTDOWN -> throw cancelled("terminated", "shutdown");
       case REVOKE -> throw cancelled("terminated", "revoked");
       case LOSS, MARGIN -> throw cancelled("terminated", "lease lost");
-      case TIME_LIMIT -> {
-        String outcome = session.version() >= Session.SCHEDULES_SINCE ? "timed_out" : "terminated";
-        throw cancelled(outcome, Reasons.timeLimit(maxTime));
-      }
+      case TIME_LIMIT -> throw cancelled("timed_out", Reasons.timeLimit(maxTime));
     }
     return true;
   }

@@ -8,7 +8,6 @@ import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
 import tenure.internal.loop.Promise;
 import tenure.internal.session.Call;
-import tenure.internal.session.Session;
 import tenure.internal.session.Verb;
 
 /**
@@ -39,14 +38,6 @@ public abstract class JobRunner<T> extends Activity<T> {
 
   String title(Occurrence occurrence) {
     return this + " for " + occurrence.key();
-  }
-
-  /** An old cluster must fail before the job runs, and not at the release after it. */
-  void requireVersion(int version, long deadline) throws Failure {
-    if (session.version() < version) {
-      JsonObject hello = Session.hello().put("needs", version);
-      new Call(session, Verb.HELLO, hello, deadline).waiting().submit().join(stopped);
-    }
   }
 
   Result run(Occurrence occurrence) throws Failure {
@@ -109,9 +100,9 @@ public abstract class JobRunner<T> extends Activity<T> {
       if (isDone(failure)) {
         throw failure.explain(
             title(occurrence)
-                + " has not started, and is not done: the job's own lease is in a cooldown, as after `tenure run --once-per`");
+                + " has not started, and is not done: the job's own lease is in a cooldown");
       }
-      if (failure.hasCode("still_held") && session.version() >= Session.SCHEDULES_SINCE) {
+      if (failure.hasCode("still_held")) {
         new Reports(session, job, occurrence, marker).end("wait_timed_out", null);
       }
       throw failure;

@@ -41,26 +41,20 @@ final class Reports {
   }
 
   private void send(JsonObject report, @Nullable String reason) {
+    JsonObject attempt =
+        new JsonObject()
+            .put("report", report)
+            .put("reason", reason)
+            .put("max_time_ms", job.maxTime())
+            .put("attempts", job.attempts());
     try {
-      if (session.version() >= Session.PLANS_SINCE) {
-        JsonObject attempt =
-            new JsonObject()
-                .put("report", report)
-                .put("reason", reason)
-                .put("max_time_ms", job.maxTime())
-                .put("attempts", job.attempts());
-        new Call(session, Verb.REPORT_ATTEMPT, attempt, session.deadline()).submit().join();
-      } else if (session.version() >= Session.REPORTS_SINCE) {
-        new Call(session, Verb.REPORT, report, session.deadline()).submit().join();
-      }
+      new Call(session, Verb.REPORT_ATTEMPT, attempt, session.deadline()).submit().join();
     } catch (Failure failure) {
-      if (!failure.hasCode("version", "bad_request", "not_found")) {
-        Log.warn(
-            "a report of the job \""
-                + job.request().name()
-                + "\" failed, so `tenure jobs` may lack this attempt: "
-                + failure.getMessage());
-      }
+      Log.warn(
+          "a report of the job \""
+              + job.request().name()
+              + "\" failed, so `tenure jobs` may lack this attempt: "
+              + failure.getMessage());
     }
   }
 }

@@ -1,7 +1,5 @@
 package tenure.internal.work;
 
-import java.util.HashSet;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import tenure.internal.json.JsonObject;
 import tenure.internal.loop.Clock;
@@ -10,7 +8,6 @@ import tenure.internal.loop.Log;
 import tenure.internal.loop.Loop;
 import tenure.internal.session.Backoff;
 import tenure.internal.session.Call;
-import tenure.internal.session.Session;
 import tenure.internal.session.Verb;
 
 /**
@@ -22,9 +19,6 @@ public final class Schedule extends JobRunner<Boolean> {
   /** How long a run holds its leases while {@code may_start} gets no response. */
   private static final long VERDICT_MS = 10_000;
 
-  /** Without plans, a wait can take days, and would hide an upgrade of the cluster. */
-  private static final long OLD_CLUSTER_WAIT_MS = 30_000;
-
   /** When a job runs. */
   public record Times(
       String cron, String zone, @Nullable Long catchUp, @Nullable Long retryAfter) {}
@@ -35,7 +29,7 @@ public final class Schedule extends JobRunner<Boolean> {
   /** Belongs to the loop. The fields below belong to the one step that runs. */
   private final Loop.Timer timer;
 
-  private final Set<String> warnings = new HashSet<>();
+  private boolean hasWarnedOfRegistration;
 
   /** The cluster's note in its last plan, which the next request repeats. */
   private @Nullable Long afterMs;
@@ -84,13 +78,9 @@ public final class Schedule extends JobRunner<Boolean> {
       }
       failures = 0;
       onAccepted();
-      return isDue
-          ? 0
-          : Math.min(plan.number("wait_ms"), hasPlans() ? Clock.NEVER : OLD_CLUSTER_WAIT_MS);
+      return isDue ? 0 : plan.number("wait_ms");
     } catch (Failure failure) {
-      // One member can lag behind an upgrade.
-      boolean isLagging = failure.hasCode("version") && hasPlans();
-      if (failure.isPermanent() && !isLagging && !stopped.isDone() && !client.isClosing()) {
+      if (failure.isPermanent() && !stopped.isDone() && !client.isClosing()) {
         onPermanent(failure);
       }
       failures++;
@@ -116,18 +106,8 @@ public final class Schedule extends JobRunner<Boolean> {
   }
 
   private JsonObject nextPlan() throws Failure {
-    requireVersion(Session.SCHEDULES_SINCE, session.deadline());
-    Verb verb = hasPlans() ? Verb.PLAN : Verb.SCHEDULE;
-    if (verb == Verb.SCHEDULE && job.attempts() != null && warnings.add("attempts")) {
-      Log.warn(
-          "the attempts of "
-              + this
-              + " need cluster version "
-              + Session.PLANS_SINCE
-              + ". Until the upgrade, each process tries an occurrence once");
-    }
     JsonObject plan =
-        new Call(session, verb, question(verb), session.deadline())
+        new Call(session, Verb.PLAN, question(), session.deadline())
             .waiting()
             .submit()
             .join(stopped);
@@ -145,7 +125,8 @@ public final class Schedule extends JobRunner<Boolean> {
     try {
       new Call(session, Verb.REGISTER_JOB, identity(), session.deadline()).submit().join(stopped);
     } catch (Failure failure) {
-      if (!stopped.isDone() && warnings.add("register")) {
+      if (!stopped.isDone() && !hasWarnedOfRegistration) {
+        hasWarnedOfRegistration = true;
         Log.warn("could not register " + this + ", which still runs: " + failure.getMessage());
       }
     }
@@ -154,10 +135,7 @@ public final class Schedule extends JobRunner<Boolean> {
   @Override
   boolean mayStart(Occurrence occurrence) throws Failure {
     onAccepted();
-    if (!hasPlans()) {
-      return true;
-    }
-    JsonObject body = question(Verb.MAY_START).put("key", occurrence.key());
+    JsonObject body = question().put("key", occurrence.key());
     Call call = new Call(session, Verb.MAY_START, body, Clock.now() + VERDICT_MS);
     return "start".equals(call.submit().join(stopped).optionalString("verdict"));
   }
@@ -170,20 +148,13 @@ public final class Schedule extends JobRunner<Boolean> {
         .put("now_ms", System.currentTimeMillis());
   }
 
-  private JsonObject question(Verb verb) {
-    JsonObject body =
-        identity()
-            .put("repeat", true)
-            .put("started_ms", startedMs)
-            .put("catch_up_ms", times.catchUp())
-            .put("after_ms", afterMs);
-    if (verb != Verb.SCHEDULE) {
-      body.put("attempts", job.attempts()).put("retry_after_ms", times.retryAfter());
-    }
-    return body;
-  }
-
-  private boolean hasPlans() {
-    return session.version() >= Session.PLANS_SINCE;
+  private JsonObject question() {
+    return identity()
+        .put("repeat", true)
+        .put("started_ms", startedMs)
+        .put("catch_up_ms", times.catchUp())
+        .put("after_ms", afterMs)
+        .put("attempts", job.attempts())
+        .put("retry_after_ms", times.retryAfter());
   }
 }

@@ -2,7 +2,6 @@ package tenure.internal.work;
 
 import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
-import tenure.internal.session.Session;
 
 /** One call of {@code onceFor}. */
 public final class SingleRun extends JobRunner<JobRunner.Result> {
@@ -38,7 +37,6 @@ public final class SingleRun extends JobRunner<JobRunner.Result> {
 
   private void runOnce() {
     try {
-      requireVersion(Session.COOLDOWNS_SINCE, Math.max(occurrence.waitUntil(), session.deadline()));
       done.complete(run(occurrence));
     } catch (Failure failure) {
       boolean isClosed = failure.kind() == Failure.Kind.CANCELLED && client.isClosing();

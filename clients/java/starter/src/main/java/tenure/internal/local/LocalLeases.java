@@ -31,7 +31,7 @@ final class LocalLeases {
       case "extend" -> extend(call);
       case "release" -> release(call);
       case "get" -> Map.of("lease", new JsonObject().put("held", grants.get(call.string("name"))));
-      case "report", "report_attempt" -> "done";
+      case "report_attempt" -> "done";
       default -> error("bad_request", "@WithoutTenure has no " + verb + ": use TenureExtension");
     };
   }
