@@ -12,6 +12,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
 import org.springframework.util.Assert;
 import org.springframework.util.StringUtils;
 import tenure.Tenure;
+import tenure.internal.config.SettingFile;
 
 /**
  * The properties under {@code tenure}. An unknown one fails the start.
@@ -80,10 +81,10 @@ public record TenureProperties(
     if (endpoints != null && !(endpoints.isEmpty() && StringUtils.hasLength(accessFile))) {
       apply(String.join(",", endpoints), "TENURE_ENDPOINTS", _ -> builder.endpoints(endpoints));
     }
-    apply(accessFile, "TENURE_ACCESS_FILE", path -> builder.accessFile(Path.of(path)));
-    apply(ca, "TENURE_CA", path -> builder.ca(Path.of(path)));
+    apply(accessFile, "TENURE_ACCESS_FILE", path -> builder.accessFile(path("access-file", path)));
+    apply(ca, "TENURE_CA", path -> builder.ca(path("ca", path)));
     apply(token, "TENURE_TOKEN", builder::token);
-    apply(tokenFile, "TENURE_TOKEN_FILE", path -> builder.tokenFile(Path.of(path)));
+    apply(tokenFile, "TENURE_TOKEN_FILE", path -> builder.tokenFile(path("token-file", path)));
     Assert.isTrue(
         namespace == null || !namespace.contains("${"),
         "tenure.namespace has an unresolved placeholder: " + namespace);
@@ -93,8 +94,12 @@ public record TenureProperties(
     Assert.isTrue(
         certPath.isEmpty() == keyPath.isEmpty(), "set both tenure.cert and tenure.key, or neither");
     if (!certPath.isEmpty()) {
-      builder.certificate(Path.of(certPath), Path.of(keyPath));
+      builder.certificate(path("cert", certPath), path("key", keyPath));
     }
+  }
+
+  private static Path path(String property, String value) {
+    return SettingFile.parsePath("tenure." + property, value);
   }
 
   /** Sets the options that also apply with a test's server. */

@@ -41,11 +41,21 @@ class PropertiesTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"tenure.access-file", "tenure.token-file"})
-  void missingFileFailsTheStart(String property) {
+  @CsvSource({
+    "tenure.access-file=s3cret, accessFile",
+    "tenure.token-file=s3cret, tokenFile",
+    "tenure.token-file=s3cret\0a, tenure.token-file",
+  })
+  void missingFileFailsTheStartWithoutItsPath(String property, String setting) {
     application()
-        .withPropertyValues(property + "=missing-file")
-        .run(context -> assertThat(context).getFailure().hasMessageContaining("missing-file"));
+        .withPropertyValues(property)
+        .run(context ->
+            assertThat(context)
+                .getFailure()
+                .hasMessageContaining(setting + " must be a file's path")
+                .hasMessageNotContaining("s3cret")
+                .rootCause()
+                .hasMessageNotContaining("s3cret"));
   }
 
   /** Boot's report would print the value from the original exception. */

@@ -30,7 +30,7 @@ record AccessFile(
           Endpoint.parseAll(fields.strings("endpoints"), "endpoints"),
           ca == null || ca.isEmpty() ? List.of() : Pem.certificates(ca, "ca"),
           namespace,
-          Secrets.checkedToken(fields.string("token"), "token"));
+          Tokens.checked(fields.string("token"), "token"));
     } catch (JsonException | IllegalArgumentException e) {
       throw new IllegalArgumentException(source + ": " + e.getMessage(), e);
     }
@@ -43,7 +43,7 @@ record AccessFile(
       throw new IllegalArgumentException(
           source + " has another namespace: restart the program to use it");
     }
-    Secrets.requireComplete(current.token, token, source);
+    Tokens.requireComplete(current.token, token, source);
     return current;
   }
 

@@ -20,20 +20,16 @@ public record Endpoint(boolean tls, String host, int port, String prefix) {
               + "(?::(?<port>\\d{1,5}))?"
               + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~-]+)*+)/?");
 
+  /** Exceeds the limit of DNS. Refusing it also keeps a pasted token from the resolver. */
+  private static final Pattern LONG_LABEL = Pattern.compile("[^.]{64}");
+
   private static final String OCTET = "(25[0-5]|2[0-4]\\d|1?\\d?\\d)";
   private static final Pattern IPV4 = Pattern.compile(OCTET + "(\\." + OCTET + "){3}");
 
   /** Parses a list. Errors quote no entry, because it may contain a password. */
   static List<Endpoint> parseAll(List<String> texts, String setting) {
-    String joined = String.join(",", texts);
-    if (Secrets.isContent(joined)) {
-      throw new IllegalArgumentException(
-          setting
-              + " looks like a token or the content of a file: write HOST:PORT, or put the path of"
-              + " an access file in TENURE_ACCESS_FILE");
-    }
     List<Endpoint> endpoints = new ArrayList<>();
-    for (String text : joined.split(",", -1)) {
+    for (String text : String.join(",", texts).split(",", -1)) {
       Endpoint endpoint = parse(text.strip());
       if (endpoint == null || endpoint.port < 1 || endpoint.port > 65_535) {
         throw new IllegalArgumentException(
@@ -51,6 +47,9 @@ public record Endpoint(boolean tls, String host, int port, String prefix) {
       return null;
     }
     String host = parts.group(parts.group("name") == null ? "ipv6" : "name");
+    if (LONG_LABEL.matcher(host).find()) {
+      return null;
+    }
     int port = parts.group("port") == null ? PORT_DEFAULT : Integer.parseInt(parts.group("port"));
     return new Endpoint(parts.group("tls") != null, host, port, parts.group("prefix"));
   }

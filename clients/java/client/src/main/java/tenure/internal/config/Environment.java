@@ -1,7 +1,5 @@
 package tenure.internal.config;
 
-import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -11,20 +9,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads the variables, and warns of probable mistakes in them. */
 final class Environment {
-  private static final String PREFIX = "TENURE_";
-  private static final List<String> NAMES =
-      List.of(
-          "ACCESS_FILE",
-          "ENDPOINTS",
-          "NAMESPACE",
-          "HOLDER",
-          "CREDENTIAL",
-          "TOKEN_FILE",
-          "TOKEN",
-          "CA",
-          "CERT",
-          "KEY");
-
   /** What remains of quotes, a comment, or a template that was not expanded. */
   private static final Pattern SUSPICIOUS =
       Pattern.compile("['\"`$#{}%\\p{Z}\\xab\\xbb\\x{2018}-\\x{201f}]");
@@ -103,50 +87,11 @@ final class Environment {
   }
 
   /** Shows no value, because that may be a secret. */
-  void warnOfMisspellings(Options options) {
+  void warnOfMisspelledNamespace() {
     for (String variable : variables.keySet()) {
-      String meant = probablyMeant(variable.toUpperCase(Locale.ROOT));
-      boolean isExpected =
-          switch (variable) {
-            // Spring passes these as options.
-            case "TENURE_ACCESSFILE" -> options.accessFile != null;
-            case "TENURE_TOKENFILE" -> options.tokenFile != null;
-            case "TENURE_TOKENS" -> true; // `tenure run` sets it.
-            default -> variable.equals(meant);
-          };
-      if (meant != null && !isExpected) {
-        warn("the variable " + variable + " is ignored: if you mean " + meant + ", rename it");
+      if (variable.startsWith("TENURE_N") && !variable.equals("TENURE_NAMESPACE")) {
+        warn("the variable " + variable + " is ignored: if you mean TENURE_NAMESPACE, rename it");
       }
     }
-  }
-
-  private static @Nullable String probablyMeant(String variable) {
-    // SECURE_TOKEN, for example, belongs to another program.
-    String start = variable.substring(0, Math.min(variable.length(), "TENURE".length()));
-    boolean isTransposed =
-        List.of("ETNURE", "TNEURE", "TEUNRE", "TENRUE", "TENUER").contains(start);
-    if (isTransposed || isWithin(1, start, "TENURE")) {
-      for (String name : NAMES) {
-        if (isWithin(name.length() > 4 ? 2 : 1, variable, PREFIX + name)) {
-          return PREFIX + name;
-        }
-      }
-    }
-    return null;
-  }
-
-  private static boolean isWithin(int edits, String left, String right) {
-    if (Math.abs(left.length() - right.length()) > edits) {
-      return false;
-    }
-    if (left.isEmpty() || right.isEmpty()) {
-      return true;
-    }
-    if (left.charAt(0) == right.charAt(0)) {
-      return isWithin(edits, left.substring(1), right.substring(1));
-    }
-    return isWithin(edits - 1, left.substring(1), right)
-        || isWithin(edits - 1, left, right.substring(1))
-        || isWithin(edits - 1, left.substring(1), right.substring(1));
   }
 }

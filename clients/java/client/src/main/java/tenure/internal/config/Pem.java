@@ -1,5 +1,7 @@
 package tenure.internal.config;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
@@ -8,67 +10,58 @@ import java.security.KeyFactory;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
-import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
-import java.util.regex.Matcher;
+import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
-/** Parses certificates and keys. Line breaks may be missing, or spelled out as in JSON. */
+/** Parses certificates and keys. One file may have both. */
 final class Pem {
   private static final Pattern BLOCK =
-      Pattern.compile("([^-]+)-----(.*?)-----END \\1-----", Pattern.DOTALL);
-  private static final Pattern BREAK = Pattern.compile("\\s|\\\\[rn]");
+      Pattern.compile(
+          "-----BEGIN (?<label>[^-]+)-----\\h*\\R(?<body>.*?)-----END \\1-----", Pattern.DOTALL);
   private static final int DER_OCTETS = 0x04;
   private static final int DER_SEQUENCE = 0x30;
 
-  private record Block(String label, String body) {
-    byte[] decode() {
-      return Base64.getDecoder().decode(withoutBreaks(body));
-    }
-  }
-
   private Pem() {}
-
-  static String withoutBreaks(String text) {
-    return BREAK.matcher(text).replaceAll("");
-  }
 
   /** Returns at least one certificate. */
   static List<X509Certificate> certificates(String text, String setting) {
-    List<X509Certificate> found = new ArrayList<>();
-    for (Block block : blocks(text, "CERTIFICATE", setting)) {
-      try {
-        InputStream der = new ByteArrayInputStream(block.decode());
-        found.add(
-            (X509Certificate) CertificateFactory.getInstance("X.509").generateCertificate(der));
-      } catch (CertificateException | IllegalArgumentException e) {
-        throw new IllegalArgumentException(setting + " has a damaged certificate: copy it again");
+    try {
+      CertificateFactory factory = CertificateFactory.getInstance("X.509");
+      List<X509Certificate> found = new ArrayList<>();
+      for (MatchResult block : blocks(text, "CERTIFICATE")) {
+        InputStream pem = new ByteArrayInputStream(block.group().getBytes(UTF_8));
+        found.add((X509Certificate) factory.generateCertificate(pem));
       }
+      return found;
+    } catch (GeneralSecurityException e) {
+      throw new IllegalArgumentException(
+          setting + " must hold complete certificates in PEM, with their line breaks");
     }
-    return found;
   }
 
-  /** Returns the private half of a certificate's key, from PKCS #8, PKCS #1 or SEC 1. */
+  /**
+   * Returns the private half of a certificate's key, from PKCS #8, PKCS #1 or SEC 1. The JDK's
+   * decoder for keys in PEM is only a preview.
+   */
   static PrivateKey key(String text, PublicKey certified, String setting) {
-    Block block = blocks(text, "PRIVATE KEY", setting).get(0);
-    if (block.label.startsWith("ENCRYPTED") || block.body.contains(",ENCRYPTED")) {
-      throw new IllegalArgumentException(
-          setting + " is locked with a password: store it without one, with mode 0600");
-    }
     try {
-      byte[] der = block.label.equals("PRIVATE KEY") ? block.decode() : pkcs8(block, certified);
+      MatchResult block = blocks(text, "PRIVATE KEY").getFirst();
+      byte[] body = Base64.getMimeDecoder().decode(block.group("body"));
+      byte[] der = block.group("label").equals("PRIVATE KEY") ? body : pkcs8(body, certified);
       KeyFactory factory = KeyFactory.getInstance(certified.getAlgorithm());
       PrivateKey key = factory.generatePrivate(new PKCS8EncodedKeySpec(der));
       requirePair(key, certified);
       return key;
     } catch (GeneralSecurityException | IllegalArgumentException e) {
       throw new IllegalArgumentException(
-          setting + " is damaged, or is not the RSA, ECDSA or EdDSA key of the certificate");
+          setting
+              + " must hold the certificate's RSA, ECDSA or EdDSA key in PEM, without a password");
     }
   }
 
@@ -93,14 +86,14 @@ final class Pem {
   }
 
   /** The JDK reads only PKCS #8: a version, the algorithm, and the key in its older format. */
-  private static byte[] pkcs8(Block block, PublicKey certified) {
+  private static byte[] pkcs8(byte[] key, PublicKey certified) {
     // An encoded public key is a sequence that starts with the same algorithm.
     byte[] info = certified.getEncoded();
     int start = info[1] < 0 ? 2 + (info[1] & 0x7f) : 2;
     ByteArrayOutputStream fields = new ByteArrayOutputStream();
     fields.writeBytes(new byte[] {2, 1, 0});
     fields.write(info, start, 2 + info[start + 1]);
-    fields.writeBytes(der(DER_OCTETS, block.decode()));
+    fields.writeBytes(der(DER_OCTETS, key));
     return der(DER_SEQUENCE, fields.toByteArray());
   }
 
@@ -118,20 +111,14 @@ final class Pem {
     return out.toByteArray();
   }
 
-  private static List<Block> blocks(String text, String kind, String setting) {
-    List<Block> found = new ArrayList<>();
-    String[] parts = text.split("-----BEGIN ", -1);
-    for (int i = 1; i < parts.length; i++) {
-      Matcher block = BLOCK.matcher(parts[i]);
-      if (!block.lookingAt()) {
-        throw new IllegalArgumentException(setting + " is cut off: a BEGIN line has no END line");
-      }
-      if (block.group(1).endsWith(kind)) {
-        found.add(new Block(block.group(1), block.group(2)));
-      }
-    }
-    if (found.isEmpty()) {
-      throw new IllegalArgumentException(setting + " has no PEM block with a " + kind);
+  /** Returns at least one block of this kind. Refuses a half-written file. */
+  private static List<MatchResult> blocks(String text, String kind)
+      throws GeneralSecurityException {
+    List<MatchResult> all = BLOCK.matcher(text).results().toList();
+    List<MatchResult> found =
+        all.stream().filter(block -> block.group("label").endsWith(kind)).toList();
+    if (found.isEmpty() || all.size() != text.split("-----BEGIN ", -1).length - 1) {
+      throw new GeneralSecurityException("a block is missing or incomplete");
     }
     return found;
   }

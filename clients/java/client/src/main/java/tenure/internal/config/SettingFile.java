@@ -1,26 +1,31 @@
 package tenure.internal.config;
 
-import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.io.File;
-import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** A file that a setting names. Errors are IllegalArgumentExceptions that quote no content. */
-final class SettingFile {
+/**
+ * A file that a setting names. Errors are IllegalArgumentExceptions that name the setting. They
+ * have neither the content nor the path, not even in a cause, because the path may be a secret.
+ */
+public final class SettingFile {
   private static final int BYTES_MAX = 4 << 20;
 
   private final String setting;
-  private final File file;
+  private final Path file;
   private final Consumer<String> warn;
 
   /** The content of a pipe, which can be read only once. Null for a regular file. */
@@ -28,40 +33,40 @@ final class SettingFile {
 
   SettingFile(String setting, String path, Consumer<String> warn) {
     this.setting = setting;
-    this.file = new File(path);
+    this.file = parsePath(setting, path);
     this.warn = warn;
-    if (!file.exists() && Secrets.isContent(path)) {
-      throw new IllegalArgumentException(
-          setting
-              + " must be a path, but looks like the content of a file: write that to a file with"
-              + " mode 0600, or put a token in TENURE_CREDENTIAL");
+    this.piped = Files.isRegularFile(file) ? null : read();
+  }
+
+  /** Like {@link Path#of}, whose own error would quote the value. */
+  public static Path parsePath(String setting, String path) {
+    try {
+      return Path.of(path);
+    } catch (InvalidPathException e) {
+      throw unreadable(setting, e.getReason());
     }
-    this.piped = file.isFile() ? null : read();
   }
 
   boolean isPipe() {
     return piped != null;
   }
 
-  /** Returns the text, which is UTF-8, or UTF-16 with a byte-order mark. */
+  /** Returns the text without a byte-order mark. */
   String read() {
     if (piped != null) {
       return piped;
     }
-    try (InputStream in = new FileInputStream(file)) {
+    try (InputStream in = Files.newInputStream(file)) {
       byte[] bytes = in.readNBytes(BYTES_MAX);
       if (bytes.length == BYTES_MAX) {
         throw new IllegalArgumentException(this + " must be smaller than 4 MiB");
       }
-      boolean isWide = bytes.length > 0 && Byte.toUnsignedInt(bytes[0]) >= 0xfe;
-      String text =
-          (isWide ? UTF_16 : UTF_8).newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
+      String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
       return text.startsWith("\ufeff") ? text.substring(1) : text;
     } catch (CharacterCodingException e) {
-      throw new IllegalArgumentException(this + " is not a text file: save it as UTF-8", e);
+      throw new IllegalArgumentException(this + " is not UTF-8; save it as UTF-8", e);
     } catch (IOException e) {
-      String advice = file.getPath().matches("\\w{2,}:.*") ? "; give a path, not a URL" : "";
-      throw new IllegalArgumentException(this + " cannot be read: " + e.getMessage() + advice, e);
+      throw unreadable(setting, causeOf(e));
     }
   }
 
@@ -81,16 +86,30 @@ final class SettingFile {
 
   private Set<PosixFilePermission> permissions() {
     try {
-      return Files.getPosixFilePermissions(file.toPath());
+      return Files.getPosixFilePermissions(file);
     } catch (UnsupportedOperationException e) {
       return Set.of(); // Windows has access control lists instead.
     } catch (IOException e) {
-      throw new IllegalArgumentException(this + " cannot be read: " + e, e);
+      throw unreadable(setting, causeOf(e));
     }
+  }
+
+  private static IllegalArgumentException unreadable(String setting, @Nullable String cause) {
+    return new IllegalArgumentException(setting + " must be a file's path: " + cause);
+  }
+
+  /** The message of a FileSystemException has the path, and two of its kinds have no reason. */
+  private static @Nullable String causeOf(IOException error) {
+    return switch (error) {
+      case NoSuchFileException _ -> "No such file or directory";
+      case AccessDeniedException _ -> "Permission denied";
+      case FileSystemException other -> other.getReason();
+      default -> error.getMessage();
+    };
   }
 
   @Override
   public String toString() {
-    return setting + " '" + file + "'";
+    return "the file in " + setting;
   }
 }

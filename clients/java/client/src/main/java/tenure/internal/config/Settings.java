@@ -34,8 +34,8 @@ public final class Settings {
   private Settings(Options options, Environment environment) {
     this.environment = environment;
     SettingFile source =
-        environment.file(options.accessFile, "the access file", "TENURE_ACCESS_FILE");
-    SettingFile cert = environment.file(options.cert, "the certificate", "TENURE_CERT");
+        environment.file(options.accessFile, "the option accessFile", "TENURE_ACCESS_FILE");
+    SettingFile cert = environment.file(options.cert, "the option certificate", "TENURE_CERT");
     AccessFile file = source == null ? null : AccessFile.read(source);
     namespace = environment.namespace(options.namespace, file);
     holder = environment.holder(options.holder);
@@ -48,7 +48,7 @@ public final class Settings {
   /** Reads the files. A mistake causes an IllegalArgumentException that quotes no secret. */
   public static Settings load(Options options, Consumer<String> warn) {
     Environment environment = new Environment(options.environment, warn);
-    environment.warnOfMisspellings(options);
+    environment.warnOfMisspelledNamespace();
     return new Settings(options, environment);
   }
 
@@ -123,12 +123,13 @@ public final class Settings {
 
   private @Nullable Supplier<String> chooseToken(Options options, @Nullable AccessFile file) {
     if (options.token != null) {
-      return fixedToken(options.token, "the token");
+      return fixedToken(options.token, "the option token");
     }
     if (options.tokenFile == null && !environment.get("TENURE_CREDENTIAL").isEmpty()) {
       return fixedToken(environment.get("TENURE_CREDENTIAL"), "TENURE_CREDENTIAL");
     }
-    SettingFile source = environment.file(options.tokenFile, "the token file", "TENURE_TOKEN_FILE");
+    SettingFile source =
+        environment.file(options.tokenFile, "the option tokenFile", "TENURE_TOKEN_FILE");
     if (source != null && source.isPipe()) {
       return fixedToken(source.read(), source.toString());
     }
@@ -136,7 +137,7 @@ public final class Settings {
       return follow("token", readToken(source, ""), previous -> readToken(source, previous));
     }
     // Under `tenure run`, this variable holds a fencing token.
-    if (Secrets.hasToken(environment.get("TENURE_TOKEN"))) {
+    if (Tokens.hasToken(environment.get("TENURE_TOKEN"))) {
       return fixedToken(environment.get("TENURE_TOKEN"), "TENURE_TOKEN");
     }
     if (file != null && file.source().isPipe()) {
@@ -148,14 +149,14 @@ public final class Settings {
   }
 
   private static String readToken(SettingFile source, String previous) {
-    String current = Secrets.checkedToken(source.readSecret(), source.toString());
-    Secrets.requireComplete(current, previous, source);
+    String current = Tokens.checked(source.readSecret(), source.toString());
+    Tokens.requireComplete(current, previous, source);
     return current;
   }
 
   private Supplier<String> fixedToken(String text, String setting) {
-    String fixed = Secrets.checkedToken(text, setting);
-    if (Secrets.isJwt(fixed)) {
+    String fixed = Tokens.checked(text, setting);
+    if (Tokens.isJwt(fixed)) {
       environment.warn(
           setting
               + " is a JWT that the client cannot replace, so its leases end when it expires: put"
@@ -201,8 +202,8 @@ public final class Settings {
 
   private @Nullable Supplier<Tls> chooseTls(
       Options options, @Nullable SettingFile cert, @Nullable AccessFile file) {
-    SettingFile ca = environment.file(options.ca, "the CA", "TENURE_CA");
-    SettingFile key = environment.file(options.key, "the key", "TENURE_KEY");
+    SettingFile ca = environment.file(options.ca, "the option ca", "TENURE_CA");
+    SettingFile key = environment.file(options.key, "the option key", "TENURE_KEY");
     if ((cert == null) != (key == null)) {
       throw new IllegalArgumentException(
           "a certificate needs its key: set both (TENURE_CERT and TENURE_KEY), or neither");

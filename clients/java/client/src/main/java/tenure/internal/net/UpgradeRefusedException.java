@@ -1,7 +1,7 @@
 package tenure.internal.net;
 
 import java.io.IOException;
-import tenure.internal.config.Secrets;
+import tenure.internal.config.Tokens;
 import tenure.internal.json.Json;
 import tenure.internal.json.JsonException;
 
@@ -25,7 +25,7 @@ public final class UpgradeRefusedException extends IOException {
     try {
       String message = Json.parseObject(body).object("error").string("message");
       // A proxy may echo the request.
-      return Secrets.hasToken(message) ? "" : ": " + message;
+      return Tokens.hasToken(message) ? "" : ": " + message;
     } catch (JsonException e) {
       return "";
     }

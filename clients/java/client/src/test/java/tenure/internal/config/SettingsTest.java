@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_16LE;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -44,7 +45,7 @@ class SettingsTest {
             "a/../b",
             "a/b\r\nc",
             "me:s3cret@a",
-            TOKEN)) {
+            TOKEN + "0".repeat(84))) {
       assertRefused("TENURE_ENDPOINTS", Map.of("TENURE_ENDPOINTS", text));
     }
   }
@@ -68,25 +69,72 @@ class SettingsTest {
   }
 
   @Test
-  void springsSpellingWarnsOnlyWithoutItsOption() throws Exception {
-    Path file = Files.writeString(Files.createTempFile(folder, "token", ""), TOKEN);
-    Options options = new Options();
-    options.environment = Map.of("TENURE_TOKENFILE", file.toString(), "TENURE_ACCESSFILE", "a");
-    options.tokenFile = file.toString();
-    Settings.load(options, warnings::add);
+  void onlyAMisspelledNamespaceVariableWarns() {
+    load(Map.of("TENURE_NAMSPACE", "a", "TENURE_NAMESPACE", "b", "TENURE_TOKENFILE", "c"));
     assertEquals(1, warnings.size());
-    assertTrue(warnings.get(0).contains("TENURE_ACCESS_FILE"));
+    assertTrue(warnings.getFirst().contains("TENURE_NAMSPACE"));
   }
 
   @Test
-  void missingPathIsQuoted() {
-    assertRefused("'absent '", Map.of("TENURE_ACCESS_FILE", "absent "));
-    assertRefused("not a URL", Map.of("TENURE_ACCESS_FILE", "file:absent"));
+  void unreadableFileIsNamedByItsSetting() {
+    Map.of(
+            "s3cret",
+            "No such file",
+            "s3cret".repeat(100),
+            "File name too long",
+            "s3cret\0",
+            "Nul character",
+            folder.toString(),
+            "Is a directory")
+        .forEach((path, cause) ->
+            assertRefused(
+                "TENURE_ACCESS_FILE must be a file's path: " + cause,
+                Map.of("TENURE_ACCESS_FILE", path)));
+  }
+
+  @Test
+  void tokenFileHoldsOneWordInUtf8() throws Exception {
+    Path file = Files.createTempFile(folder, "s3cret", "");
+    Map<String, String> variables = Map.of("TENURE_TOKEN_FILE", file.toString());
+    for (String text : List.of("", TOKEN + "\n" + TOKEN, TOKEN + " # comment", TOKEN + "\0")) {
+      Files.writeString(file, text);
+      assertRefused("one word", variables);
+    }
+    Files.writeString(file, "\ufeff" + TOKEN, UTF_16LE);
+    assertRefused("TENURE_TOKEN_FILE is not UTF-8", variables);
+  }
+
+  @Test
+  void halfWrittenJwtDoesNotReplaceTheToken() throws Exception {
+    String payload = "eyJh." + "p".repeat(200);
+    String complete = payload + "." + "s".repeat(86);
+    Path file = Files.writeString(Files.createTempFile(folder, "token", ""), complete);
+    Settings settings = load(Map.of("TENURE_TOKEN_FILE", file.toString()));
+    for (String part : List.of(payload, payload + "." + "s".repeat(85))) {
+      Files.writeString(file, part);
+      assertEquals(complete, refreshed(settings).token());
+    }
+  }
+
+  @Test
+  void pemMayComeFromWindowsButIsNotRepaired() throws Exception {
+    Certificates files = Certificates.create(folder, 1);
+    String cert = Files.readString(files.cert());
+    String key = Files.readString(files.key());
+    Map<String, String> variables = withCertificate(files, files);
+    Files.writeString(files.cert(), "\ufeff" + (key + cert).replace("\n", "\r\n"));
+    assertNotNull(load(variables).access().tls());
+    Files.writeString(files.key(), key.replace("\n", "\\n"));
+    assertRefused("TENURE_KEY must hold", variables);
+    for (String text : List.of(cert.replace("\n", "\\n"), cert + cert.substring(0, 100))) {
+      Files.writeString(files.cert(), text);
+      assertRefused("TENURE_CA must hold", variables);
+    }
   }
 
   @Test
   void tokenFileMustBePrivate() throws Exception {
-    Path file = Files.writeString(folder.resolve("token"), "\ufeff" + TOKEN + "\r\n", UTF_16LE);
+    Path file = Files.writeString(folder.resolve("token"), "\ufeff" + TOKEN + "\r\n");
     Map<String, String> variables = Map.of("TENURE_TOKEN_FILE", file.toString());
     Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r--r--"));
     assertEquals(TOKEN, refreshed(load(variables)).token());
@@ -107,7 +155,7 @@ class SettingsTest {
       PublicKey certified = files.parsed().getPublicKey();
       String pkcs8 = Files.readString(files.key());
       String older = kind.equals("ed25519") ? pkcs8 : files.openssl("pkey -in key -traditional");
-      for (String text : List.of(pkcs8.replace("\n", "\\n"), older.replace("\n", "\r\n"))) {
+      for (String text : List.of(pkcs8, older.replace("\n", "\r\n"))) {
         assertEquals(certified.getAlgorithm(), Pem.key(text, certified, kind).getAlgorithm());
       }
       Files.writeString(files.key(), files.openssl("pkey -in key -aes128 -passout pass:s3cret"));
@@ -171,8 +219,10 @@ class SettingsTest {
   }
 
   private void assertRefused(String words, Map<String, String> variables) {
-    String error = assertThrows(IllegalArgumentException.class, () -> load(variables)).toString();
-    assertTrue(error.contains(words), error);
-    assertFalse(error.contains("s3cret"), error);
+    Throwable error = assertThrows(IllegalArgumentException.class, () -> load(variables));
+    assertTrue(error.toString().contains(words), error::toString);
+    for (Throwable cause = error; cause != null; cause = cause.getCause()) {
+      assertFalse(cause.toString().contains("s3cret"), cause::toString);
+    }
   }
 }
