@@ -48,7 +48,7 @@ func TestCredentialsOverTLS(t *testing.T) {
 	folder, address := startSecured(t)
 	file := func(name string) string { return folder + "/" + name }
 	for _, name := range []string{"ca/client.crt", "operator/admin.key", "operator/admin.token"} {
-		text := "\ufeff" + strings.ReplaceAll(string(must(os.ReadFile(file(name)))), "\n", " ") + "\r\n"
+		text := "\ufeff" + strings.ReplaceAll(string(must(os.ReadFile(file(name)))), "\n", "\r\n")
 		check(os.WriteFile(file(name+".edited"), []byte(text), 0o600))
 	}
 	try := func(config tenure.Config) error {
@@ -87,7 +87,7 @@ func TestBadConfigIsRejectedWithoutItsSecrets(t *testing.T) {
 		{Endpoints: []string{"https://" + own}},
 		{Endpoints: []string{"https://" + own}, CAFile: "-----BEGIN s3cret"},
 		{Endpoints: []string{own}, CAFile: "ca.crt"},
-		{Endpoints: []string{own}, Credential: "s3cret"},
+		{Endpoints: []string{own}, Credential: "Bearer s3cret"},
 		// 0.0.0.0 would reach the test's server, but is not a loopback address.
 		{Endpoints: []string{strings.Replace(own, "127.0.0.1", "0.0.0.0", 1)}, Credential: "tenure-token-s3cret"},
 	} {

@@ -3,7 +3,6 @@ package tenure_test
 // These tests are not parallel, because they change the environment.
 
 import (
-	"bytes"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -70,21 +69,16 @@ func TestHalfWrittenJWTDoesNotReplaceTheToken(t *testing.T) {
 	}
 }
 
-func TestPEMMayComeFromWindowsButIsNotRepaired(t *testing.T) {
+func TestDamagedPEMIsRefused(t *testing.T) {
 	config := newSecured(t).config
-	for _, path := range []*string{&config.CAFile, &config.CertFile, &config.KeyFile} {
-		*path = secretFile(t, "\ufeff"+string(bytes.ReplaceAll(must(os.ReadFile(*path)), []byte("\n"), []byte("\r\n"))))
-	}
-	check(connect(t, config).Close())
-
 	for field, path := range map[string]*string{"CAFile": &config.CAFile, "CertFile": &config.CertFile, "KeyFile": &config.KeyFile} {
 		valid := *path
-		*path = secretFile(t, strings.ReplaceAll(string(must(os.ReadFile(valid))), "\r\n", `\n`))
+		*path = secretFile(t, strings.ReplaceAll(string(must(os.ReadFile(valid))), "\n", `\n`))
 		expectSafeError(t, config, "Config."+field+" must hold", "PEM")
 		*path = valid
 	}
 	ca := string(must(os.ReadFile(config.CAFile)))
-	config.CAFile = secretFile(t, ca+ca[len("\ufeff"):100])
+	config.CAFile = secretFile(t, ca+ca[:100])
 	expectSafeError(t, config, "Config.CAFile must hold")
 }
 
