@@ -31,7 +31,11 @@ fn start(cluster: &Managed) -> (Server, [Ca; 2]) {
     let cas = ["0/site.crt", "0/ca/mesh.crt"].map(|name| {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let ca = CertifiedIssuer::self_signed(
+            params,
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        )
+        .unwrap();
         fs::write(cluster.folder.path(name), ca.pem() + &ca.key().serialize_pem()).unwrap();
         ca
     });
@@ -47,7 +51,7 @@ fn ca_of_a_binding_signs_only_that_identity() {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, common_name);
         params.subject_alt_names = uris.iter().map(|uri| SanType::URI(uri.parse().unwrap())).collect();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(&file, params.signed_by(&key, ca).unwrap().pem() + &key.serialize_pem()).unwrap();
         let output = cluster

@@ -32,6 +32,7 @@ mod status;
 mod store_usage;
 mod test_server;
 mod tls;
+mod tls_algorithms;
 mod token_rotation;
 mod tokens;
 

@@ -136,12 +136,12 @@ fn forge(folder: &Path, cluster: &str, id: u64) {
     let mut ca = CertificateParams::default();
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     ca.distinguished_name.push(DnType::CommonName, "ca/peer");
-    let ca_key = KeyPair::generate().unwrap();
+    let ca_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let ca_pem = ca.self_signed(&ca_key).unwrap().pem();
     let mut params = CertificateParams::default();
     let name = format!("tenure://{cluster}/member/{id}");
     params.subject_alt_names = vec![SanType::URI(Ia5String::try_from(name).unwrap())];
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let cert = params.signed_by(&key, &Issuer::new(ca, ca_key)).unwrap();
     fs::write(folder.join("node/peer.crt"), cert.pem()).unwrap();
     fs::write(folder.join("node/peer.key"), key.serialize_pem()).unwrap();
@@ -213,14 +213,16 @@ fn only_the_issuer_of_the_client_port_ends_the_readiness() {
         let id = cluster.read("0/tenure.toml").split("cluster = \"").nth(1).unwrap()[..32].to_owned();
         let own = KeyPair::from_pem(&cluster.read(&format!("0/ca/{port}.key"))).unwrap();
         // As in a rotation, the file has two CAs of one name.
-        let cas = [(own, own_end), (KeyPair::generate().unwrap(), unused_end)].map(|(key, year)| {
-            let mut params = CertificateParams::default();
-            params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-            params.subject_alt_names =
-                vec![SanType::URI(format!("tenure://{id}/ca/{port}").try_into().unwrap())];
-            params.not_after = rcgen::date_time_ymd(year, 1, 1);
-            params.self_signed(&key).unwrap().pem()
-        });
+        let cas =
+            [(own, own_end), (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), unused_end)]
+                .map(|(key, year)| {
+                    let mut params = CertificateParams::default();
+                    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+                    params.subject_alt_names =
+                        vec![SanType::URI(format!("tenure://{id}/ca/{port}").try_into().unwrap())];
+                    params.not_after = rcgen::date_time_ymd(year, 1, 1);
+                    params.self_signed(&key).unwrap().pem()
+                });
         fs::write(cluster.folder.path(&format!("0/ca/{port}.crt")), cas.concat()).unwrap();
         let member = cluster.start(0);
         member.logged("ready for clients", 1);

@@ -33,7 +33,7 @@ fn lost_cluster() -> Managed {
     done(cluster.folder.command("init other"));
     let mut params = rcgen::CertificateParams::default();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     fs::write(path("0/site.crt"), params.self_signed(&key).unwrap().pem() + &key.serialize_pem()).unwrap();
     fs::write(path("0/tenure.toml"), cluster.read("0/tenure.toml") + SETTINGS).unwrap();
     let _first = cluster.start(0);

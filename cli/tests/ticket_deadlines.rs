@@ -48,7 +48,10 @@ fn issue(member: &Server, leaf_until: u64, intermediate_until: u64) -> (String, 
     let read = |name| fs::read_to_string(member.path(name)).unwrap();
     let root_key = KeyPair::from_pem(&read("ca/client.key")).unwrap();
     let root = Issuer::from_ca_cert_pem(&read("ca/client.crt"), root_key).unwrap();
-    let (ca_key, key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+    let (ca_key, key) = (
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+    );
     let mut ca = params("intermediate", intermediate_until);
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let intermediate = ca.signed_by(&ca_key, &root).unwrap();

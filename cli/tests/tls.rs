@@ -148,7 +148,7 @@ fn dated(folder: &Path, from: i32, until: i32) {
     let ca = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
     let issuer_key = KeyPair::from_pem(&ca("ca/client.key")).unwrap();
     let issuer = Issuer::from_ca_cert_pem(&ca("ca/client.crt"), issuer_key).unwrap();
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
     (params.not_before, params.not_after) = (date_time_ymd(from, 1, 1), date_time_ymd(until, 1, 1));
     fs::write(folder.join("dated.crt"), params.signed_by(&key, &issuer).unwrap().pem()).unwrap();

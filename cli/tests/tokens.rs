@@ -204,7 +204,11 @@ pub(crate) fn certify_until(member: &Server, uri: &str, until: u64) {
     let issuer_key = KeyPair::from_pem(&ca("ca/client.key")).unwrap();
     let issuer = Issuer::from_ca_cert_pem(&ca("ca/client.crt"), issuer_key).unwrap();
     if !fs::exists(member.path("own.key")).unwrap() {
-        fs::write(member.path("own.key"), KeyPair::generate().unwrap().serialize_pem()).unwrap();
+        fs::write(
+            member.path("own.key"),
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem(),
+        )
+        .unwrap();
         fs::set_permissions(member.path("own.key"), fs::Permissions::from_mode(0o600)).unwrap();
     }
     let key = KeyPair::from_pem(&fs::read_to_string(member.path("own.key")).unwrap()).unwrap();

@@ -1,19 +1,32 @@
-//! The certificate checks that servers and clients share.
+//! The TLS algorithms and certificate checks that servers and clients share.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error, RootCertStore};
 
-/// The cryptography of every TLS connection.
+/// The cryptography of Tenure's servers and clients: key exchange with X25519 or P-256.
+///
+/// P-384 costs several times as much. It must be absent, not merely last: a rustls server ranks the
+/// groups itself, and takes P-384 whenever both sides have it, even if that needs another round
+/// trip. This list does not limit the keys of certificates.
 #[expect(deprecated, reason = "rustls deprecates ring only because it lacks post-quantum key exchange")]
 pub fn provider() -> CryptoProvider {
-    ring::default_provider()
+    CryptoProvider { kx_groups: vec![X25519, SECP256R1], ..ring::default_provider() }
+}
+
+/// Like [`provider`], with P-384 as the last group. It is for connections to and from other
+/// software, which may have only that group.
+pub fn provider_with_p384() -> CryptoProvider {
+    let mut provider = provider();
+    provider.kx_groups.push(SECP384R1);
+    provider
 }
 
 /// The signature algorithms that Tenure accepts.

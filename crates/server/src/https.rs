@@ -8,6 +8,7 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::http::request::Builder;
 use axum::http::{StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
+use input::certificate::provider_with_p384;
 use rustls::ClientConfig;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -37,7 +38,7 @@ impl Connection {
         url: Uri,
         verifier: Arc<dyn ServerCertVerifier>,
     ) -> Result<Connection, AnyError> {
-        let config = ClientConfig::builder_with_provider(crate::tls::provider())
+        let config = ClientConfig::builder_with_provider(Arc::new(provider_with_p384()))
             .with_safe_default_protocol_versions()?
             .dangerous()
             .with_custom_certificate_verifier(verifier)

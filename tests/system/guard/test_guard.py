@@ -13,6 +13,9 @@ import pytest
 from rig import ROOT, run
 
 OPTIMIZED = ROOT / "target/optimized/tenure"
+# With X25519 and P-256 keys. P-384 exceeds this, as the group or as the keys. A comparison of two
+# binaries misses that if both were built with the same libraries.
+HANDSHAKE_INSTRUCTIONS_MAX = 5_000_000
 
 pytestmark = [
     pytest.mark.slow,
@@ -25,8 +28,12 @@ def guard(*words: str | Path) -> int:
     return subprocess.call(command, env=os.environ | {"REAL_TENURE": str(OPTIMIZED)})
 
 
-def test_same_binary_passes() -> None:
-    assert guard(OPTIMIZED) == 0
+def test_same_binary_passes_and_its_handshakes_are_cheap(tmp_path: Path) -> None:
+    file = tmp_path / "report.json"
+    assert guard(OPTIMIZED, "--json", file) == 0
+    results = json.loads(file.read_text())["results"]
+    counts = {result["workload"]: result["new"] for result in results}
+    assert max(counts["handshake"], counts["tls_handshake"]) < HANDSHAKE_INSTRUCTIONS_MAX, counts
 
 
 def test_slower_binary_fails(

@@ -76,7 +76,9 @@ fn fencing_token_and_empty_credential_are_ignored() {
 #[test]
 fn certificates_are_loaded_for_https() {
     let folder = TempDir::new().unwrap();
-    let pair = rcgen::generate_simple_self_signed(["a.example".to_owned()]).unwrap();
+    let signing_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let cert = rcgen::CertificateParams::default().self_signed(&signing_key).unwrap();
+    let pair = rcgen::CertifiedKey { cert, signing_key };
     let cert = write(&folder, "cert", &pair.cert.pem(), 0o644);
     let with_key = |mode| {
         let key = write(&folder, "key", &pair.signing_key.serialize_pem(), mode);

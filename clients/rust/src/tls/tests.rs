@@ -15,7 +15,7 @@ use super::*;
 fn made(folder: &Path, name: &str) -> ClientCertFiles {
     let files =
         ClientCertFiles { cert: folder.join(format!("{name}.crt")), key: folder.join(format!("{name}.key")) };
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let cert = CertificateParams::new([name.to_owned()]).unwrap().self_signed(&key).unwrap();
     fs::write(&files.cert, cert.pem()).unwrap();
     fs::write(&files.key, key.serialize_pem()).unwrap();

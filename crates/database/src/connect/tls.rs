@@ -74,7 +74,7 @@ impl Tls {
                 .with_remedy("set sslrootcert to the CA's file"));
         }
 
-        let provider = Arc::new(input::certificate::provider());
+        let provider = Arc::new(input::certificate::provider_with_p384());
         let trust = roots.map(|file| {
             let lists = revocation::lists(parameters, in_home("root.crl"))?;
             Trust::new(certificates(&file)?, lists, Arc::clone(&provider)).map_err(|error| {

@@ -48,8 +48,10 @@ impl Identity {
 
 /// A certificate for `name`. Without an issuer, it is a self-signed CA.
 fn identity(name: &str, issuer: Option<&Identity>) -> Identity {
-    let (key, mut parameters) =
-        (KeyPair::generate().unwrap(), CertificateParams::new([name.to_owned()]).unwrap());
+    let (key, mut parameters) = (
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        CertificateParams::new([name.to_owned()]).unwrap(),
+    );
     parameters.distinguished_name.push(DnType::CommonName, name);
     let certificate = if let Some(issuer) = issuer {
         parameters.serial_number = Some(SERIAL.into());
@@ -101,6 +103,18 @@ async fn assert_like_psql(server: &Server, variables: &[(&'static str, &str)], v
     match connect(&server.url(), variables).await {
         Ok(connection) => assert_eq!(Some(&*query(&connection, sql).await), version, "{variables:?}"),
         Err(error) => assert_eq!(version, None, "{variables:?}: {error}"),
+    }
+}
+
+#[tokio::test]
+async fn server_with_only_the_group_p384_is_encrypted_like_in_psql() {
+    let ca = identity("ca", None);
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+    let certificate = CertificateParams::default().signed_by(&key, &ca.issuer()).unwrap().pem();
+    let own = Identity { certificate, key: key.serialize_pem() };
+    for version in ["TLSv1.3", "TLSv1.2"] {
+        let settings = format!("ssl_ecdh_curve = secp384r1\nssl_max_protocol_version = '{version}'");
+        assert_like_psql(&start_with(&own, &ca, &settings), &[], Some(version)).await;
     }
 }
 

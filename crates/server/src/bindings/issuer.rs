@@ -218,3 +218,42 @@ fn with_base64url(mut key: serde_json::Value) -> serde_json::Value {
     }
     key
 }
+
+#[cfg(test)]
+mod tests {
+    use rustls::pki_types::PrivateKeyDer;
+    use rustls::{NamedGroup, ServerConfig};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn keys_are_read_from_an_issuer_with_only_p384() {
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+        let cert =
+            rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().self_signed(&key).unwrap();
+        let ca = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&ca, cert.pem()).unwrap();
+        let mut provider = input::certificate::provider_with_p384();
+        provider.kx_groups.retain(|group| group.name() == NamedGroup::secp384r1);
+        let config = ServerConfig::builder_with_provider(provider.into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![cert.der().clone()], PrivateKeyDer::Pkcs8(key.serialize_der().into()))
+            .unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("https://{}/keys", listener.local_addr().unwrap()).parse().unwrap();
+        let serve = async {
+            let tcp = listener.accept().await.unwrap().0;
+            let mut stream = TlsAcceptor::from(Arc::new(config)).accept(tcp).await.unwrap();
+            stream.read_u8().await.unwrap();
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\nkeys").await.unwrap();
+            stream
+        };
+        let source = KeySource::Url { url, ca: Some(ca.path().to_owned()), token_file: None };
+        assert_eq!(tokio::join!(source.read(), serve).0.unwrap(), "keys");
+    }
+}

@@ -10,6 +10,8 @@
 //! Guarantees:
 //! * Only TLS 1.3 ([RFC 8446](https://www.rfc-editor.org/rfc/rfc8446)) is accepted. The provider is
 //!   always ring, passed explicitly so that no other can replace it.
+//! * Generated keys are ECDSA P-256, and the key exchange is X25519 or P-256. The client port also
+//!   uses P-384, but only with a client that offers neither.
 //! * Only the client port resumes sessions, and only while their certificates are valid and its CAs
 //!   are unchanged ([`resumption`]).
 //! * A new certificate applies to new connections. Open ones are unaffected.
@@ -23,6 +25,7 @@ mod error;
 mod expiry;
 mod files;
 mod fingerprint;
+mod hello;
 mod issuer;
 mod leaf;
 mod logging_verifier;
@@ -41,6 +44,7 @@ mod ticket_keys;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use rustls::crypto::CryptoProvider;
 
 pub(crate) use counters::HandshakeCounters;
@@ -49,6 +53,7 @@ pub(crate) use error::instant_now;
 pub(crate) use expiry::Expiry;
 pub(crate) use files::fingerprints;
 pub(crate) use fingerprint::Fingerprint;
+pub(crate) use hello::needs_p384;
 pub(crate) use issuer::Issuer;
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
@@ -77,4 +82,10 @@ pub struct TlsFiles {
 /// The cryptography provider for all TLS configurations.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(input::certificate::provider())
+}
+
+/// Generates the key of a certificate or a CA. With rcgen's default, P-384, each signature of a
+/// handshake would cost several times as much.
+pub(crate) fn generate_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }

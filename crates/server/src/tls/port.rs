@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use input::certificate::first_expiry;
-use rcgen::{CertificateParams, KeyPair};
+use input::certificate::{first_expiry, provider_with_p384};
+use rcgen::CertificateParams;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoClientAuth, NoServerSessionStorage};
@@ -14,7 +14,7 @@ use rustls::{Error, ServerConfig, version};
 use super::files::{Anchors, PemFiles};
 use super::issuer::{Authorities, TrustedIds, has_signed};
 use super::logging_verifier::{ClientAuth, LoggingVerifier};
-use super::{Fingerprint, Leaf, Name, ReloadingCert, TlsError, TlsFiles, provider};
+use super::{Fingerprint, Leaf, Name, ReloadingCert, TlsError, TlsFiles, generate_key, provider};
 
 /// The client port's ALPN protocols. Sessions need HTTP/1.1; other requests may use either.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
@@ -54,7 +54,7 @@ impl ClientPort {
     /// # Errors
     /// The key or the certificate could not be generated.
     pub(crate) fn self_signed() -> io::Result<ClientPort> {
-        let key = KeyPair::generate().map_err(io::Error::other)?;
+        let key = generate_key().map_err(io::Error::other)?;
         let params = CertificateParams::new(["localhost".to_owned()]);
         let cert = params.and_then(|params| params.self_signed(&key)).map_err(io::Error::other)?;
         let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
@@ -74,6 +74,21 @@ impl ClientPort {
             binding_cas: Vec::new(),
             until: u64::MAX,
         })
+    }
+
+    /// The configuration for a client that has only the group P-384, without resumption.
+    ///
+    /// # Errors
+    /// rustls rejects the configuration.
+    pub(crate) fn config_with_p384(&self) -> Result<ServerConfig, Error> {
+        let mut config = ServerConfig::builder_with_provider(Arc::new(provider_with_p384()))
+            .with_protocol_versions(&[&version::TLS13])?
+            .with_client_cert_verifier(Arc::clone(&self.verifier))
+            .with_cert_resolver(Arc::clone(&self.config.cert_resolver));
+        config.alpn_protocols.clone_from(&self.config.alpn_protocols);
+        config.session_storage = Arc::clone(&self.config.session_storage);
+        config.send_tls13_tickets = 0;
+        Ok(config)
     }
 
     /// Reads a chain that a handshake with this configuration has verified.

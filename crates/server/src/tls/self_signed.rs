@@ -8,14 +8,14 @@ use std::io;
 use std::sync::Arc;
 
 use input::verify_signatures;
-use rcgen::{CertificateParams, KeyPair, SanType};
+use rcgen::{CertificateParams, SanType};
 use rustls::client::Resumption;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{ClientConfig, DistinguishedName, Error, ServerConfig, version};
 
-use super::{Fingerprint, Name, PeerConfigs, Role, provider};
+use super::{Fingerprint, Name, PeerConfigs, Role, generate_key, provider};
 
 /// Creates a member's certificate. Returns the configurations that present it, and its fingerprint.
 ///
@@ -30,7 +30,7 @@ pub(crate) fn self_signed(cluster: u128, member: u64) -> io::Result<(PeerConfigs
 fn generate(name: &Name) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), rcgen::Error> {
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![SanType::URI(name.to_string().try_into()?)];
-    let key = KeyPair::generate()?;
+    let key = generate_key()?;
     Ok((params.self_signed(&key)?.der().clone(), PrivateKeyDer::Pkcs8(key.serialize_der().into())))
 }
 
@@ -60,7 +60,7 @@ fn configs(
 
 /// Requires a certificate and its key, and ignores its issuer.
 #[derive(Debug)]
-struct AnyIssuer;
+pub(super) struct AnyIssuer;
 
 impl ServerCertVerifier for AnyIssuer {
     fn verify_server_cert(

@@ -158,6 +158,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         Ok(())
     }
 
+    /// What [`Stream::first_record`] has read.
+    pub(crate) fn received(&self) -> &[u8] {
+        &self.partial
+    }
+
+    /// Replaces the configuration. The handshake must not have begun.
+    ///
+    /// # Errors
+    /// rustls rejects the configuration.
+    pub(crate) fn reconfigure(&mut self, config: ServerConfig) -> Result<(), rustls::Error> {
+        self.tls = UnbufferedServerConnection::new(Arc::new(config))?;
+        Ok(())
+    }
+
     /// Completes the handshake.
     ///
     /// # Errors

@@ -1,10 +1,12 @@
 //! Tests of loading and reloading TLS files.
 
+mod algorithms;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+use rcgen::{CertificateParams, date_time_ymd};
 
 use super::*;
 use crate::os::clock::wall_seconds;
@@ -32,7 +34,7 @@ fn error(files: &TlsFiles) -> String {
 
 /// Replaces the certificate with a self-signed one, valid between two years.
 fn put_valid_between(files: &TlsFiles, from: i32, until: i32) {
-    let key = KeyPair::generate().unwrap();
+    let key = generate_key().unwrap();
     let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
     (params.not_before, params.not_after) = (date_time_ymd(from, 2, 3), date_time_ymd(until, 2, 3));
     fs::write(&files.cert, params.self_signed(&key).unwrap().pem()).unwrap();
@@ -144,7 +146,7 @@ fn expired_ca_of_clients_is_not_in_the_ports_chain() {
     let files = made(parent.path());
     let mut params = CertificateParams::default();
     params.not_after = date_time_ymd(2001, 2, 3);
-    let ca = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+    let ca = params.self_signed(&generate_key().unwrap()).unwrap();
     fs::write(files.ca.as_ref().unwrap(), ca.pem()).unwrap();
     let expiry = client_port(files).unwrap().expiries()[1];
     assert!(expiry.until < wall_seconds() && !expiry.is_in_chain, "{expiry:?}");

@@ -31,14 +31,15 @@ impl Sides {
     fn new(until: u64) -> Sides {
         let mut params = CertificateParams::new(HOSTS.map(String::from)).unwrap();
         params.not_after = date_time_ymd(1970, 1, 1) + Duration::from_secs(until);
-        let (pair, folder) = (KeyPair::generate().unwrap(), TempDir::new().unwrap());
+        let (pair, folder) =
+            (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), TempDir::new().unwrap());
         let certificate = params.self_signed(&pair).unwrap();
         let [ca, cert, key] = ["ca", "cert", "key"].map(|name| folder.path().join(name));
         for path in [&ca, &cert, &key] {
             fs::write(path, if *path == key { pair.serialize_pem() } else { certificate.pem() }).unwrap();
             fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
         }
-        let mut config = ServerConfig::builder_with_provider(input::certificate::provider().into())
+        let mut config = ServerConfig::builder_with_provider(input::certificate::provider_with_p384().into())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
@@ -67,6 +68,9 @@ impl Sides {
         let server = async {
             let mut stream = self.server.accept(listener.accept().await.unwrap().0).await.ok()?;
             stream.shutdown().await.unwrap();
+            // This server would prefer P-384, if the client offered it.
+            let group = stream.get_ref().1.negotiated_key_exchange_group().unwrap();
+            assert_eq!(group.name(), NamedGroup::X25519);
             stream.get_ref().1.handshake_kind()
         };
         tokio::join!(client, server).1

@@ -12,6 +12,7 @@ use tempfile::TempDir;
 use tenure_client::{Options, Session};
 use tokio::process::Command;
 
+use super::handshake::TlsClient;
 use crate::bench::ServerOptions;
 use crate::bench::binary::{self, Binary};
 use crate::bench::cluster::{self, DevCluster, MemberProcess};
@@ -65,6 +66,11 @@ impl ProfiledMember {
         // Under callgrind, a handshake can take longer than the default timeout.
         let options = Options { connect_timeout: deadline, ..connector.options(0, deadline) };
         Session::connect(options).await.map_err(broken)
+    }
+
+    /// A client for bare handshakes.
+    pub(super) fn tls_client(&self) -> Result<TlsClient, RunError> {
+        TlsClient::new(self.process.address.to_string(), &self.cluster.data.join("tls/1")).map_err(broken)
     }
 
     /// Runs `work`. Returns the instructions of all the member's threads meanwhile, and the elapsed

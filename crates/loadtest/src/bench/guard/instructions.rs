@@ -14,6 +14,7 @@ use tenure_client::{Claim, Grant, Session, Step};
 
 use super::callgrind::ProfiledMember;
 use super::change::{Metric, Samples};
+use super::handshake::TlsClient;
 use crate::bench::binary::Binary;
 use crate::bench::requests::{claim_all, count_held, granted, padded_claims};
 use crate::{RunError, broken, on_one_thread};
@@ -37,14 +38,17 @@ enum Workload {
     BulkClaim,
     /// A full TLS handshake with a client certificate, and the start and end of a session.
     Handshake,
+    /// A full TLS handshake with a client certificate, by a client that also offers P-384.
+    TlsHandshake,
 }
 
-const WORKLOADS: [(&str, Workload); 5] = [
+const WORKLOADS: [(&str, Workload); 6] = [
     ("extend", Workload::Extend),
     ("claim", Workload::Claim),
     ("bulk_extend", Workload::BulkExtend),
     ("bulk_claim", Workload::BulkClaim),
     ("handshake", Workload::Handshake),
+    ("tls_handshake", Workload::TlsHandshake),
 ];
 
 /// Counts the instructions of OLD, and then those of NEW.
@@ -82,7 +86,7 @@ async fn count_all(binary: &Binary, requests: usize) -> Result<Vec<f64>, RunErro
         let (requests, operations_each) = match workload {
             Workload::Extend | Workload::Claim => (requests, 1),
             Workload::BulkExtend | Workload::BulkClaim => (requests / COSTLY_EVERY, FRAME),
-            Workload::Handshake => (requests / COSTLY_EVERY, 1),
+            Workload::Handshake | Workload::TlsHandshake => (requests / COSTLY_EVERY, 1),
         };
         client.run(workload, requests.div_ceil(10)).await?;
         let (count, seconds) = member.count(client.run(workload, requests)).await?;
@@ -104,6 +108,7 @@ async fn count_all(binary: &Binary, requests: usize) -> Result<Vec<f64>, RunErro
 struct Client<'a> {
     member: &'a ProfiledMember,
     session: Session,
+    tls: TlsClient,
     /// The [`FRAME`] grants that are extended.
     grants: Vec<Grant>,
     /// The number of leases claimed so far.
@@ -113,7 +118,8 @@ struct Client<'a> {
 impl Client<'_> {
     async fn connect(member: &ProfiledMember) -> Result<Client<'_>, RunError> {
         let session = member.connect(DEADLINE).await?;
-        let mut client = Client { member, session, grants: Vec::new(), claimed: 0 };
+        let mut client =
+            Client { member, session, tls: member.tls_client()?, grants: Vec::new(), claimed: 0 };
         client.grants = client.claim_frame().await?;
         Ok(client)
     }
@@ -135,6 +141,9 @@ impl Client<'_> {
                 }
                 Workload::BulkClaim => drop(self.claim_frame().await?),
                 Workload::Handshake => self.member.connect(DEADLINE).await?.close().await,
+                Workload::TlsHandshake => {
+                    tokio::time::timeout(DEADLINE, self.tls.handshake()).await.map_err(broken)??;
+                }
             }
         }
         Ok(())

@@ -7,11 +7,10 @@
 //!
 //! Instruction counts are stable even on a busy machine, but omit replication, the client, the
 //! kernel and cache misses. Times include all of these, but are noisy.
-//!
-//! The guard uses only commands, flags and JSON fields that version 0.1.0 has.
 
 mod callgrind;
 mod change;
+mod handshake;
 mod instructions;
 mod times;
 

@@ -23,6 +23,7 @@ mod sources;
 #[cfg(test)]
 mod tests;
 
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -40,7 +41,8 @@ use tokio::time::timeout;
 use crate::log::LogLimiter;
 use crate::protocols::reply::raw_problem;
 use crate::tls::{
-    ClientCertificate, ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, resumable,
+    ClientCertificate, ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, needs_p384,
+    resumable,
 };
 use queue::BACKLOG_AFTER;
 use slots::Slots;
@@ -105,7 +107,7 @@ impl Handshakes {
     ///
     /// # Errors
     /// The key or the certificate could not be generated.
-    pub(crate) fn self_signed(counters: Arc<HandshakeCounters>) -> std::io::Result<Handshakes> {
+    pub(crate) fn self_signed(counters: Arc<HandshakeCounters>) -> io::Result<Handshakes> {
         Ok(Handshakes::of(PortConfig::SelfSigned(Arc::new(ClientPort::self_signed()?)), None, counters))
     }
 
@@ -124,6 +126,18 @@ impl Handshakes {
             Some(keys) => resumable(Arc::clone(port), Arc::clone(keys)).map(Arc::new),
             None => Ok(Arc::clone(&port.config)),
         }
+    }
+
+    /// Reads the client's first record, and chooses the configuration. Does no cryptography.
+    async fn read_hello(&self, stream: TcpStream, port: &Arc<ClientPort>) -> io::Result<TlsConnection> {
+        let secured = self.config(port).and_then(|config| Stream::new(stream, config));
+        let mut secured = Box::new(secured.map_err(io::Error::other)?);
+        secured.first_record().await?;
+        if needs_p384(secured.received(), port.config.crypto_provider()) {
+            let config = port.config_with_p384();
+            config.and_then(|config| secured.reconfigure(config)).map_err(io::Error::other)?;
+        }
+        Ok(secured)
     }
 
     /// Performs the TLS handshake. On failure, sends the client an error if possible and closes the
@@ -176,17 +190,13 @@ impl Handshakes {
             PortConfig::Files(files) => files.get(),
             PortConfig::SelfSigned(port) => Arc::clone(port),
         };
-        let mut secured = match self.config(&port).and_then(|config| Stream::new(stream, config)) {
-            Ok(stream) => Box::new(stream),
+        let mut secured = match self.read_hello(stream, &port).await {
+            Ok(secured) => secured,
             Err(error) => {
-                log_failure(peer, &std::io::Error::other(error));
+                log_failure(peer, &error);
                 return None;
             }
         };
-        if let Err(error) = secured.first_record().await {
-            log_failure(peer, &error);
-            return None;
-        }
         // This stage is logged if the client has disconnected before it could join a queue.
         *stage = Stage::Slot;
         let admitted = async {
@@ -267,7 +277,7 @@ fn log_no_tls(peer: SocketAddr) {
     }
 }
 
-fn log_failure(peer: SocketAddr, error: &std::io::Error) {
+fn log_failure(peer: SocketAddr, error: &io::Error) {
     if let Some(held_back) = FAILED.pass(Instant::now()) {
         tracing::warn!(%peer, %error, held_back, "a TLS handshake failed");
     }

@@ -13,7 +13,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::{Host, InitError};
 use crate::os::clock::wall_seconds;
-use crate::tls::{Fingerprint, Leaf, Name, Role};
+use crate::tls::{Fingerprint, Leaf, Name, Role, generate_key};
 
 /// The validity period of a CA.
 const CA_DAYS: i64 = 3_653;
@@ -73,7 +73,7 @@ impl Authority {
         let mut params = params(&name, &[], if managed.is_some() { MANAGED_CA_DAYS } else { CA_DAYS })?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         let cert = params.self_signed(&key)?.pem();
         Ok(Authority { cluster, trusted: cert.clone(), cert, issuer: Issuer::new(params, key), managed })
     }
@@ -141,7 +141,7 @@ impl Authority {
 
     /// Issues a certificate with a new key.
     pub(super) fn issue(&self, name: &Name, hosts: &[Host], side: Side) -> Result<PemPair, InitError> {
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         Ok(PemPair { cert: self.certify(&key, name, hosts, side, None)?, key: key.serialize_pem() })
     }
 

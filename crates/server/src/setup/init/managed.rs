@@ -197,7 +197,7 @@ mod tests {
             params.subject_alt_names = vec![SanType::URI(leaf().names[0].parse().unwrap())];
             params.not_before = OffsetDateTime::from_unix_timestamp(true_time).unwrap();
             params.not_after = params.not_before + YEAR;
-            let good = params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
+            let good = params.self_signed(&crate::tls::generate_key().unwrap()).unwrap().pem();
             fs::write(&files.cert, good + &fs::read_to_string(&ca).unwrap()).unwrap();
             let old = leaf();
             assert_eq!(renew(), None);

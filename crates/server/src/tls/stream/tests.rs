@@ -1,6 +1,6 @@
 //! Tests the stream against a `tokio-rustls` client, over transports with small buffers.
 
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::CertificateParams;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore, version};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
@@ -17,7 +17,7 @@ struct Sides {
 
 impl Sides {
     fn new() -> Sides {
-        let key = KeyPair::generate().unwrap();
+        let key = crate::tls::generate_key().unwrap();
         let cert = CertificateParams::new(["localhost".to_owned()]).unwrap().self_signed(&key).unwrap();
         let pair_key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
         let server = ServerConfig::builder_with_provider(provider())
