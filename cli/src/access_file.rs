@@ -28,8 +28,7 @@ static ACCESS: LazyLock<Result<Option<Access>, String>> = LazyLock::new(|| {
     if is_given("--endpoints") || std::env::var_os("TENURE_ENDPOINTS").is_some() {
         return Ok(Some(Access { path, file, endpoints: Vec::new(), list: api::ADDRESS_DEFAULT.to_owned() }));
     }
-    let endpoints = Endpoint::of_access_file(&path, &list)
-        .map_err(|_| format!("{}: {MALFORMED_ENDPOINT}", path.display()))?;
+    let endpoints = Endpoint::of_access_file(&path, &list).map_err(|_| MALFORMED_ENDPOINT)?;
     Ok(Some(Access { path, file, endpoints, list }))
 });
 

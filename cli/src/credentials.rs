@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use clap::Args;
+use input::access::VARIABLE as ACCESS_FILE;
 use input::secret::is_jwt;
-use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFiles};
+use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFiles, TlsSettings};
 
 use crate::access_file::{self, Access};
 use crate::exit::Failure;
@@ -13,22 +14,35 @@ use crate::output::say;
 use crate::usage::is_given;
 
 /// The credential flags. Help hides the values of their variables, because users sometimes put the
-/// secret there instead of a path.
+/// secret there instead of a path. A value may begin with dashes, as PEM does: clap would otherwise
+/// quote it as an unknown flag.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct CredentialArgs {
     /// The CA certificate (PEM) that verifies the members at https:// endpoints.
-    #[arg(long, env = "TENURE_CA", hide_env_values = true, value_name = "FILE")]
+    #[arg(long, env = "TENURE_CA", hide_env_values = true, allow_hyphen_values = true, value_name = "FILE")]
     ca: Option<PathBuf>,
     /// The client certificate (PEM), if the members ask for one.
-    #[arg(long, env = "TENURE_CERT", hide_env_values = true, value_name = "FILE")]
+    #[arg(
+        long,
+        env = "TENURE_CERT",
+        hide_env_values = true,
+        allow_hyphen_values = true,
+        value_name = "FILE"
+    )]
     cert: Option<PathBuf>,
     /// The private key (PEM) of --cert. Other users must not be able to change the file.
-    #[arg(long, env = "TENURE_KEY", hide_env_values = true, value_name = "FILE")]
+    #[arg(long, env = "TENURE_KEY", hide_env_values = true, allow_hyphen_values = true, value_name = "FILE")]
     key: Option<PathBuf>,
     /// A private file with the bearer token or a JWT. Without this flag, the first of these variables is
     /// used: TENURE_CREDENTIAL (a token), TENURE_TOKEN_FILE (a file), TENURE_TOKEN (a token). A
     /// bearer token overrides the identity in a client certificate.
-    #[arg(long, env = "TENURE_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
+    #[arg(
+        long,
+        env = "TENURE_TOKEN_FILE",
+        hide_env_values = true,
+        allow_hyphen_values = true,
+        value_name = "FILE"
+    )]
     token_file: Option<PathBuf>,
 }
 
@@ -63,9 +77,6 @@ impl CredentialArgs {
     /// The TLS files, if any endpoint uses TLS.
     pub(crate) fn files(&self, endpoints: &[Endpoint]) -> Result<Option<TlsFiles>, Failure> {
         access_file::check()?;
-        for (flag, path) in [("--ca", &self.ca), ("--cert", &self.cert), ("--key", &self.key)] {
-            check_path(flag, path.as_ref())?;
-        }
         let own = match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => Some(ClientCertFiles { cert: cert.clone(), key: key.clone() }),
             (None, None) => None,
@@ -91,8 +102,17 @@ impl CredentialArgs {
 
     /// Loads the TLS files, if any endpoint uses TLS.
     pub(crate) fn load(&self, endpoints: &[Endpoint]) -> Result<Option<Tls>, Failure> {
-        let tls = self.files(endpoints)?.map(Tls::load).transpose();
-        tls.map_err(|error| Failure::usage(format!("{error}; check --ca, --cert and --key")))
+        self.files(endpoints)?.map(|files| self.load_files(files)).transpose()
+    }
+
+    /// Loads files from these flags. An error names the flag or its variable.
+    pub(crate) fn load_files(&self, files: TlsFiles) -> Result<Tls, Failure> {
+        let settings = TlsSettings {
+            ca: if self.ca.is_some() { setting("--ca", "TENURE_CA") } else { ACCESS_FILE },
+            cert: setting("--cert", "TENURE_CERT"),
+            key: setting("--key", "TENURE_KEY"),
+        };
+        Tls::load_from(settings, files).map_err(|error| Failure::usage(error.to_string()))
     }
 
     /// Whether a token or a client certificate is given.
@@ -109,9 +129,9 @@ impl CredentialArgs {
     /// The bearer token, if given. A session follows the changes of its file.
     pub(crate) fn token(&self, endpoints: &[Endpoint]) -> Result<Option<Bearer>, Failure> {
         let Some((text, from)) = self.read_token(endpoints)? else { return Ok(None) };
-        let token = Bearer::parse(&text).map_err(|why| invalid_token(&from, &why))?;
+        let token = Bearer::parse(&text).map_err(|why| invalid(from, why))?;
         Ok(Some(match self.source() {
-            Some(TokenSource::File(path)) => token.follow_file(path),
+            Some(TokenSource::File(path)) => token.follow_file_in(from, &path),
             Some(TokenSource::AccessFile(access)) => token.follow_access_file(&access.path),
             _ => token,
         }))
@@ -134,22 +154,25 @@ impl CredentialArgs {
             .or_else(|| access_file::get().filter(|_| self.cert.is_none()).map(TokenSource::AccessFile))
     }
 
-    /// Reads and validates the token. Returns its text and the name of its source.
-    fn read_token(&self, endpoints: &[Endpoint]) -> Result<Option<(String, String)>, Failure> {
+    /// Reads and validates the token. Returns its text and the setting that gave it.
+    fn read_token(&self, endpoints: &[Endpoint]) -> Result<Option<(String, &'static str)>, Failure> {
         access_file::check()?;
-        check_path("--token-file", self.token_file.as_ref())?;
         let (text, from) = match self.source() {
-            Some(TokenSource::File(path)) => (read_token_file(&path)?, path.display().to_string()),
-            Some(TokenSource::Variable { name, text }) => (text, name.to_owned()),
+            Some(TokenSource::File(path)) => {
+                let from = setting("--token-file", "TENURE_TOKEN_FILE");
+                (read_token_file(from, &path)?, from)
+            }
+            Some(TokenSource::Variable { name, text }) => (text, name),
             Some(TokenSource::AccessFile(Access { path, file, .. })) => {
-                check_mode(path)?;
-                (file.token.clone(), path.display().to_string())
+                check_mode(ACCESS_FILE, path)?;
+                (file.token.clone(), ACCESS_FILE)
             }
             None => return Ok(None),
         };
+        Bearer::parse(&text).map_err(|why| invalid(from, why))?;
         // The checksum detects a typo without a request.
-        if !is_jwt(text.trim()) {
-            text.parse::<server::Secret>().map_err(|why| invalid_token(&from, &why))?;
+        if text.trim().starts_with(BEARER_START) {
+            text.parse::<server::Secret>().map_err(|why| invalid(from, why))?;
         }
         if let Some(clear) = endpoints.iter().find(|endpoint| !endpoint.is_tls() && !is_loopback(endpoint)) {
             return Err(Failure::usage(format!(
@@ -178,7 +201,7 @@ impl CredentialArgs {
             ("TENURE_KEY", &self.key),
             ("TENURE_TOKEN_FILE", &self.token_file),
         ];
-        let access = access_file::get().map(|access| (input::access::VARIABLE, access.path.clone()));
+        let access = access_file::get().map(|access| (ACCESS_FILE, access.path.clone()));
         let named = named.into_iter().filter_map(|(name, path)| {
             let path = path.as_ref()?;
             Some((name, std::path::absolute(path).unwrap_or_else(|_| path.clone())))
@@ -193,46 +216,33 @@ fn variable(name: &'static str, accepts: impl Fn(&str) -> bool) -> Option<TokenS
     accepts(&text).then_some(TokenSource::Variable { name, text })
 }
 
-fn invalid_token(from: &str, why: &dyn std::fmt::Display) -> Failure {
-    Failure::usage(format!("invalid token in {from}: {why}"))
+/// The variable if it has supplied the value, and otherwise the flag.
+fn setting(flag: &'static str, variable: &'static str) -> &'static str {
+    if !is_given(flag) && std::env::var_os(variable).is_some() { variable } else { flag }
+}
+
+fn invalid(setting: &str, why: impl std::fmt::Display) -> Failure {
+    Failure::usage(format!("{setting}: {why}"))
 }
 
 /// Rejects a token file if other users can change it, and warns once if they can read it:
 /// Kubernetes and Docker mount secrets with mode 0644 or 0444.
-fn check_mode(path: &Path) -> Result<(), Failure> {
+fn check_mode(setting: &str, path: &Path) -> Result<(), Failure> {
     static WARNING: Once = Once::new();
-    let shown = path.display();
     if let Some(mode) = input::file::loose_mode(path) {
-        let fault = format!("the token file {shown} (mode {mode:04o}); run chmod 600 {shown}");
+        let fault = format!("its file (mode {mode:04o}): use chmod 600");
         if mode & 0o022 != 0 {
-            return Err(Failure::usage(format!("other users can change {fault}")));
+            return Err(invalid(setting, format!("other users can change {fault}")));
         }
-        WARNING.call_once(|| say(format!("warning: other users can read {fault}")));
+        WARNING.call_once(|| say(format!("warning: {setting}: other users can read {fault}")));
     }
     Ok(())
 }
 
-fn read_token_file(path: &Path) -> Result<String, Failure> {
-    check_mode(path)?;
-    let shown = path.display();
-    let bytes = input::file::read(path).map_err(|error| {
-        Failure::usage(format!(
-            "cannot read the token file {shown}: {error}; check --token-file and TENURE_TOKEN_FILE"
-        ))
-    })?;
-    let text = input::text::read(&bytes).map_err(|error| invalid_token(&shown.to_string(), &error))?;
-    Ok(text.to_owned())
-}
-
-/// Rejects a secret that was given instead of a path, without quoting it.
-fn check_path(flag: &str, path: Option<&PathBuf>) -> Result<(), Failure> {
-    match path {
-        Some(path) if input::secret::is_in(&path.to_string_lossy()) => Err(Failure::usage(format!(
-            "{flag} or its variable contains a secret instead of a path; write the secret to a file \
-             with mode 0600, and give that file's path"
-        ))),
-        _ => Ok(()),
-    }
+fn read_token_file(setting: &str, path: &Path) -> Result<String, Failure> {
+    let bytes = input::file::read_credential(path).map_err(|why| invalid(setting, why))?;
+    check_mode(setting, path)?;
+    Ok(input::text::read(&bytes).map_err(|why| invalid(setting, why))?.to_owned())
 }
 
 /// Whether traffic to this endpoint stays on this machine.

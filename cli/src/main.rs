@@ -40,7 +40,6 @@ mod nothing_found;
 mod output;
 mod pages;
 mod parse;
-mod paths;
 #[cfg(all(target_os = "linux", not(feature = "portable")))]
 mod process_one;
 mod queue_view;
@@ -167,9 +166,8 @@ fn warn_of_variables(command: &Command) {
         return;
     }
     for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        let setting = server::misspelt_env(std::iter::once(name.clone())).map(|(_, setting)| setting);
-        if let Some(intended) = variables::intended(&name).or(setting.as_deref()) {
-            say(variables::name_warning(&name, intended));
+        if let Some(warning) = variables::name_warning(&name) {
+            say(warning);
         }
     }
     let namespace = std::env::var("TENURE_NAMESPACE").ok().filter(|_| !usage::is_given("--namespace"));

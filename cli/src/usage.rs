@@ -12,8 +12,8 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Error, Parser};
 
 use crate::exit::{Failure, escaped, quoted};
+use crate::help;
 use crate::parse::BadValue;
-use crate::{help, paths};
 
 /// The result of parsing the command line.
 pub(crate) enum ParseOutcome<T> {
@@ -50,10 +50,6 @@ pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
             }
             _ => {}
         }
-        // PEM begins with dashes, so clap takes it for a flag.
-        if context(&error, ContextKind::InvalidArg).is_some_and(|arg| arg.starts_with("-----BEGIN")) {
-            return ParseOutcome::Invalid(paths::refusal("an argument is PEM"));
-        }
         if let Some(failure) = missing_separator::<T>(&args) {
             return ParseOutcome::Invalid(failure);
         }
@@ -78,12 +74,7 @@ fn parse<T: Parser>(args: &[OsString]) -> Result<ParseOutcome<T>, Error> {
     if help::is_requested(args) {
         help::grouped(T::command()).try_get_matches_from(args)?;
     }
-    let mut command = T::command();
-    let mut matches = command.try_get_matches_from_mut(args)?;
-    if let Err(failure) = paths::check(&command, &matches) {
-        return Ok(ParseOutcome::Invalid(failure));
-    }
-    T::from_arg_matches_mut(&mut matches).map(ParseOutcome::Run).map_err(|error| error.format(&mut command))
+    T::try_parse_from(args).map(ParseOutcome::Run)
 }
 
 /// Whether a flag with a value is on the command line, as opposed to set by a variable.

@@ -285,17 +285,16 @@ fn spellings_of_other_tools_work() {
 #[test]
 fn each_mistake_in_the_environment_is_reported() {
     let node = Server::start();
-    let variables =
-        [("TENURE_NAMESPACE", "prod # live"), ("tenure_holder", "private"), ("TENURE_CRT", "private")];
+    let variables = [("TENURE_NAMESPACE", "prod # live"), ("TENURE_NAMSPACE", "private")];
     let claim = |flags: &[&str]| {
         let output = node.command(&["claim", "a"]).args(flags).envs(variables).output().unwrap();
         String::from_utf8(output.stderr).unwrap()
     };
     let stderr = claim(&[]);
-    for part in ["TENURE_NAMESPACE is <prod # live>", "mean TENURE_HOLDER", "mean TENURE_CERT"] {
+    for part in ["TENURE_NAMESPACE is <prod # live>", "mean TENURE_NAMESPACE"] {
         assert_eq!(stderr.matches(part).count(), 1, "{part}: {stderr}");
     }
     assert!(!stderr.contains("private"), "{stderr}");
     assert_eq!(node.done(&["count", "-n", "prod # live"]), "1\n");
-    assert!(!claim(&["-n", "prod"]).contains("TENURE_NAMESPACE"));
+    assert!(!claim(&["-n", "prod"]).contains("TENURE_NAMESPACE is"));
 }

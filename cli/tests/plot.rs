@@ -99,7 +99,7 @@ fn unusable_input_is_a_usage_error() {
         (b"", "no calls"),
         (b"{\"timeline\":", "line 1"),
         (b"{\"bench\":\"claim\"}", "timeline"),
-        (b"\xff\xfe1\0", "UTF-16"),
+        (b"\xff\xfe1\0", "not UTF-8"),
     ];
     for (bytes, cause) in inputs {
         folder.write("input.txt", bytes);

@@ -71,7 +71,7 @@ async fn reload_applies_only_valid_certificates_to_new_connections() {
     fs::write(member.path("node/server.crt"), "nonsense").unwrap();
     member.signal(Signal::SIGHUP);
     member.logged("the old ones stay", 1);
-    assert!(member.log().contains("node/server.crt contains no certificate"), "{}", member.log());
+    assert!(member.log().contains("node/server.crt: it holds no certificate"), "{}", member.log());
     assert_eq!(presented(&member), second);
 
     let extended = session.extend(&grant, Duration::from_secs(15)).await.unwrap();

@@ -181,13 +181,22 @@ fn encoded_content_in_place_of_a_path_is_never_quoted() {
         let refuses = |command: &mut Command| {
             let (code, stderr) = said(command);
             secret.check(stderr.as_bytes(), name);
-            assert!(code == Some(2) && stderr.contains("path"), "{stderr}");
+            assert!(code == Some(2) && stderr.contains("a file's path"), "{stderr}");
         };
         for variable in ["TENURE_ACCESS_FILE", "TENURE_CA", "TENURE_KEY", "TENURE_TOKEN_FILE"] {
             refuses(fixture.get("--namespace", "default").env(variable, &secret.text));
         }
         refuses(&mut fixture.get("--cert", &secret.text));
-        refuses(&mut tenure(&["config", "check", &secret.text]));
+        for variable in ["TENURE_TLS_KEY", "TENURE_PEER_TLS_KEY"] {
+            let (code, stderr) = said(serve(&fixture.folder).env(variable, &secret.text));
+            secret.check(stderr.as_bytes(), name);
+            assert!(code != Some(0) && stderr.contains("tls.key: it must be a file's path"), "{stderr}");
+            let mut print = serve(&fixture.folder);
+            secret.check(
+                support::done(print.arg("--print-config").env(variable, &secret.text)).as_bytes(),
+                name,
+            );
+        }
     }
 }
 
@@ -226,8 +235,7 @@ fn a_running_member_logs_nothing_of_a_damaged_key() {
         member.logged("the old ones stay", complaints);
     }
     key.check(member.log().as_bytes(), "the log");
-    // A key that has only lost its line breaks is still valid.
-    fs::write(&path, key.text.replace('\n', "")).unwrap();
+    fs::write(&path, format!("\u{feff}{}", key.text.replace('\n', "\r\n"))).unwrap();
     member.signal(Signal::SIGHUP);
     member.logged("new certificates", 1);
 }

@@ -114,11 +114,11 @@ fn missing_or_untrusted_certificate_is_explained() {
     let said = unreachable(
         member.command(&get).env("TENURE_CERT", &stranger).env("TENURE_KEY", other("operator/admin.key")),
     );
-    has(&said, &["does not know the CA that issued", &stranger]);
+    has(&said, &["does not know the CA that issued the certificate in TENURE_CERT"]);
     member.logged("no CA in tls.client_ca", 1);
 
     let said = unreachable(member.operator(&get).env("TENURE_CA", other("ca/client.crt")));
-    has(&said, &["the CA in", &other("ca/client.crt"), "did not issue its certificate"]);
+    has(&said, &["the CA in TENURE_CA did not issue its certificate"]);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn peer_certificate_is_rejected_on_the_client_port() {
     let peer = member.path("node/peer.crt");
     let mut get = member.command(&["get", "a", "--patience", "500ms"]);
     let said = unreachable(get.env("TENURE_CERT", &peer).env("TENURE_KEY", member.path("node/peer.key")));
-    has(&said, &["does not know the CA that issued", &peer]);
+    has(&said, &["does not know the CA that issued the certificate in TENURE_CERT"]);
     member.logged("/member/1", 1);
     has(&member.log(), &["CN=ca/peer", "no CA in tls.client_ca"]);
 }
@@ -166,7 +166,7 @@ fn expired_or_future_client_certificate_is_explained() {
     };
     dated(&member.folder, 2901, 2902);
     let stderr = unreachable(&mut get());
-    has(&stderr, &["dated.crt has expired", "not yet valid", "clock"]);
+    has(&stderr, &["TENURE_CERT has expired", "not yet valid", "clock"]);
     member.logged("2901-01-01", 1);
     dated(&member.folder, 2001, 2002);
     let (code, stderr) = said(&mut get());
@@ -270,7 +270,7 @@ fn inconsistent_tls_flags_are_usage_errors() {
     );
     usage(member.operator(&["get", "a"]).env_remove("TENURE_KEY"), &["--cert requires --key"]);
     usage(&mut tenure(&["bench", "handover", "--endpoints", "https://a:1"]), &["https://a:1", "TENURE_CA"]);
-    usage(&mut member.operator(&["get", "a", "--ca", "/none"]), &["/none", "--ca"]);
+    usage(&mut member.operator(&["get", "a", "--ca", "/none"]), &["--ca", "No such file"]);
 }
 
 /// A ClientHello that offers only one version, older than TLS 1.3.

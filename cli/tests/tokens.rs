@@ -145,14 +145,14 @@ fn invalid_token_is_a_usage_error_and_is_not_quoted() {
     };
     let cases = [
         (text[..text.len() - 3].to_owned(), 0o600, "cut or mistyped"),
-        ("41".to_owned(), 0o600, "not a token"),
+        (format!("# admin\n{text}"), 0o600, "one word"),
         (text.clone(), 0o664, "chmod 600"),
     ];
     for (text, mode, words) in &cases {
         put(text, *mode);
         let (code, said) = said(&mut by_token(&member, &file, &["count"]));
         assert_eq!(code, Some(2), "{said}");
-        assert!(said.contains(words) && said.contains("bad.token"), "{said}");
+        assert!(said.contains(words) && said.contains("TOKEN_FILE") && !said.contains("bad.token"), "{said}");
         assert!(!said.contains(text.trim()), "{said}");
     }
     // A numeric TENURE_TOKEN is a fencing token from `tenure run`, and is ignored.
@@ -188,9 +188,9 @@ fn command_has_the_credential_of_its_run() {
     run(&[], &[("TENURE_CREDENTIAL", text), ("TENURE_TOKEN_FILE", "/no/such/file"), ("TENURE_TOKEN", "41")]);
     // The flag overrides all variables, for the command too.
     run(&["--token-file", file], &[("TENURE_CREDENTIAL", "nonsense")]);
-    let (code, said) = said(member.command(&["count"]).env("TENURE_CREDENTIAL", "nonsense"));
+    let (code, said) = said(member.command(&["count"]).env("TENURE_CREDENTIAL", "non sense"));
     assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("TENURE_CREDENTIAL") && !said.contains("nonsense"), "{said}");
+    assert!(said.contains("TENURE_CREDENTIAL") && !said.contains("non sense"), "{said}");
 }
 
 /// Issues a client certificate for this URI.

@@ -93,10 +93,10 @@ fn unusable_token_file_is_reported() {
     ));
     until("it holds", || !grant(&member).is_null());
     for (content, cause) in
-        [(&fs::read(&file).unwrap()[..40], "no complete token"), (b"\xff\xfet\0e\0", "UTF-16")]
+        [(&fs::read(&file).unwrap()[..40], "no complete token"), (b"\xff\xfet\0e\0", "not UTF-8")]
     {
         fs::write(&file, content).unwrap();
-        until(cause, || run.stderr().lines().any(|line| line.contains(&file) && line.contains(cause)));
+        until(cause, || run.stderr().lines().any(|line| line.contains("TOKEN_FILE") && line.contains(cause)));
     }
     assert!(!run.has_ended());
 }

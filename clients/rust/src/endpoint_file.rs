@@ -16,6 +16,7 @@ const RELOAD_WAIT: Duration = Duration::from_millis(250);
 
 const FORMAT: Format = Format {
     name: "endpoints",
+    setting: input::access::VARIABLE,
     read: |path| Ok(AccessFile::read(path)?.endpoints.join(",")),
     check: check_replacement,
 };

@@ -8,7 +8,7 @@ use api::wire::{Code, Problem};
 use input::access::{AccessFile, MALFORMED_ENDPOINT, VARIABLE as ACCESS_FILE};
 
 use crate::{
-    BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles,
+    BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, TlsSettings,
     namespace_warning, secret_file,
 };
 
@@ -120,7 +120,7 @@ impl Environment<'_> {
         let access = self.access_file()?;
         let mut endpoints = match (self.text(ENDPOINTS), &access) {
             (None, Some((path, file))) => Endpoint::of_access_file(path, &file.endpoints.join(","))
-                .map_err(|_| invalid(ACCESS_FILE, format!("{}: {MALFORMED_ENDPOINT}", path.display())))?,
+                .map_err(|_| invalid(ACCESS_FILE, MALFORMED_ENDPOINT))?,
             (list, _) => Endpoint::parse_list(list.as_deref().unwrap_or(api::ADDRESS_DEFAULT))
                 .map_err(|error| invalid(ENDPOINTS, error))?,
         };
@@ -128,16 +128,15 @@ impl Environment<'_> {
             endpoint.source.is_environment = true;
         }
         let uses_tls = endpoints.iter().any(Endpoint::is_tls);
-        let ca =
-            access.as_ref().filter(|(_, file)| uses_tls && file.ca.is_some()).map(|(path, _)| path.clone());
-        let tls = self.tls(uses_tls, self.path(CA)?.or(ca))?;
+        let in_access_file = access.as_ref().filter(|(_, file)| uses_tls && file.ca.is_some());
+        let ca = self.path(CA)?.map(|path| (CA, path));
+        let tls = self.tls(uses_tls, ca.or(in_access_file.map(|(path, _)| (ACCESS_FILE, path.clone()))))?;
         let mut token = self.token()?;
         if let Some((path, file)) = access
             && token.is_none()
             && self.path(CERT)?.is_none()
         {
-            let bearer = Bearer::parse(&file.token)
-                .map_err(|error| invalid(ACCESS_FILE, format!("{}: {error}", path.display())))?;
+            let bearer = Bearer::parse(&file.token).map_err(|error| invalid(ACCESS_FILE, error))?;
             token = Some(bearer.follow_access_file(path));
         }
         Ok(Options { tls, token, ..Options::new(endpoints) })
@@ -148,7 +147,7 @@ impl Environment<'_> {
         let namespace = self.name(NAMESPACE, api::rules::Namespace::parse)?;
         let unusable = |reason| invalid(ACCESS_FILE, reason);
         let (path, file) = AccessFile::open(Path::new(&path), namespace.as_deref()).map_err(unusable)?;
-        secret_file::check_mode(&path).map_err(unusable)?;
+        secret_file::check_mode(ACCESS_FILE, &path).map_err(unusable)?;
         Ok(Some((path, file)))
     }
 
@@ -181,7 +180,8 @@ impl Environment<'_> {
         Ok(Some(name))
     }
 
-    fn tls(&self, uses_tls: bool, ca: Option<PathBuf>) -> Result<Option<Tls>, EnvError> {
+    /// `ca` has the variable that names the file.
+    fn tls(&self, uses_tls: bool, ca: Option<(&'static str, PathBuf)>) -> Result<Option<Tls>, EnvError> {
         let own = match (self.path(CERT)?, self.path(KEY)?) {
             (Some(cert), Some(key)) => Some(ClientCertFiles { cert, key }),
             (None, None) => None,
@@ -189,10 +189,11 @@ impl Environment<'_> {
             (None, Some(_)) => return Err(invalid(CERT, "must be set together with TENURE_KEY")),
         };
         match (uses_tls, ca) {
-            (true, Some(ca)) => Tls::load(TlsFiles { ca, own }).map(Some).map_err(|error| {
-                let names_file = |name: &&str| (self.0)(name).is_some_and(|path| path == error.path);
-                invalid([CERT, KEY].into_iter().find(names_file).unwrap_or(CA), &error)
-            }),
+            (true, Some((variable, ca))) => {
+                let settings = TlsSettings { ca: variable, cert: CERT, key: KEY };
+                let tls = Tls::load_from(settings, TlsFiles { ca, own });
+                tls.map(Some).map_err(|error| invalid(error.setting, error.why))
+            }
             (true, None) => Err(invalid(CA, "must name the cluster's CA, because an endpoint uses TLS")),
             (false, None) if own.is_none() => Ok(None),
             // Otherwise the user would wrongly assume that the connection is encrypted.
@@ -207,9 +208,11 @@ impl Environment<'_> {
         let (variable, text) = if let Some(text) = self.text(CREDENTIAL).filter(|text| !text.is_empty()) {
             (CREDENTIAL, text)
         } else if let Some(path) = self.path(TOKEN_FILE)? {
-            let unusable = |reason: String| invalid(TOKEN_FILE, format!("{}: {reason}", path.display()));
-            let token = Bearer::parse(&read_secret(&path).map_err(unusable)?);
-            return Ok(Some(token.map_err(|error| invalid(TOKEN_FILE, error))?.follow_file(path)));
+            let unusable = |reason: String| invalid(TOKEN_FILE, reason);
+            let text = secret_file::read(&path).map_err(unusable)?;
+            secret_file::check_mode(TOKEN_FILE, &path).map_err(unusable)?;
+            let token = Bearer::parse(&text).map_err(|error| invalid(TOKEN_FILE, error))?;
+            return Ok(Some(token.follow_file_in(TOKEN_FILE, &path)));
         } else if let Some(text) =
             self.text(TOKEN).filter(|text| text.starts_with(BEARER_START) || input::secret::is_jwt(text))
         {
@@ -227,20 +230,10 @@ impl Environment<'_> {
 
     fn path(&self, name: &'static str) -> Result<Option<PathBuf>, EnvError> {
         match (self.0)(name) {
-            Some(path) if path.is_empty() => Err(invalid(name, "is empty: set it to a path, or unset it")),
-            Some(path) if input::secret::is_in(&path.to_string_lossy()) => {
-                Err(invalid(name, "contains a secret instead of a path: write it to a file with mode 0600"))
-            }
-            Some(path) if input::path::is_content(Path::new(&path)) => {
-                Err(invalid(name, input::path::CONTENT))
+            Some(path) if path.is_empty() => {
+                Err(invalid(name, "is empty: set it to a file's path, or unset it"))
             }
             path => Ok(path.map(PathBuf::from)),
         }
     }
-}
-
-fn read_secret(path: &Path) -> Result<String, String> {
-    let bytes = input::file::read(path).map_err(|error| error.to_string())?;
-    secret_file::check_mode(path)?;
-    input::text::read(&bytes).map(str::to_owned).map_err(|error| error.to_string())
 }

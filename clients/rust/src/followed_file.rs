@@ -22,6 +22,8 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct Format {
     /// The value's name, for messages.
     pub(crate) name: &'static str,
+    /// The setting that names the file, for messages.
+    pub(crate) setting: &'static str,
     pub(crate) read: fn(&Path) -> Result<String, String>,
     pub(crate) check: fn(old: &str, new: &str) -> Result<(), &'static str>,
 }
@@ -89,9 +91,8 @@ impl FollowedFile {
         let file = Arc::clone(self);
         drop(std::thread::Builder::new().name(self.format.name.to_owned()).spawn(move || {
             if let Err(why) = file.read(since) {
-                let path = file.path.display();
-                let name = file.format.name;
-                warn_once(&format!("keeping the previous {name}, because {path} is unusable: {why}"));
+                let Format { name, setting, .. } = file.format;
+                warn_once(&format!("keeping the previous {name}, because {setting} is unusable: {why}"));
             }
             drop(sender);
         }));

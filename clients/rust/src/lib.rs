@@ -196,7 +196,7 @@ pub use period::{InvalidPeriod, Period};
 pub use schedule::{Schedule, ScheduledRun};
 pub use session::Session;
 pub use time_unit::{InvalidTimeUnit, TimeUnit};
-pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles};
+pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles, TlsSettings};
 pub use token::{BEARER_START, Bearer, InvalidToken};
 pub use warning::leave_warnings_to_command;
 pub use watcher::Watcher;

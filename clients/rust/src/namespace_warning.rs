@@ -17,14 +17,14 @@ use crate::{normalized, warning};
 static EXPECTED: OnceLock<String> = OnceLock::new();
 static WARNING: Once = Once::new();
 
-/// Warns of misspelt variables, and of a namespace with quotes or similar syntax.
+/// Warns of a misspelt `TENURE_NAMESPACE`, and of a namespace with quotes or similar syntax.
 pub(crate) fn check_environment() {
     for (name, value) in std::env::vars_os() {
         let name = name.to_string_lossy();
         let message = if name == "TENURE_NAMESPACE" {
             value.to_str().and_then(variables::namespace_warning)
         } else {
-            variables::intended(&name).map(|intended| variables::name_warning(&name, intended))
+            variables::name_warning(&name)
         };
         if let Some(message) = message {
             warning::warn_once(&message);

@@ -12,7 +12,7 @@ use input::secret::{is_jwt, jwt_expiry};
 
 use crate::followed_file::{FollowedFile, Format, is_pipe};
 use crate::secret_file;
-use crate::warning::{warn_in_library, warn_once};
+use crate::warning::warn_in_library;
 
 /// The prefix of every token that a cluster issues.
 pub const BEARER_START: &str = "tenure-token-";
@@ -36,20 +36,17 @@ pub struct Bearer {
 
 /// A string is not a bearer token. The error does not quote the string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "not a valid token: a token begins with {BEARER_START} or is a JWT; create one with `tenure token create`"
-)]
+#[error("not a valid token: it must be one word of visible ASCII; create one with `tenure token create`")]
 pub struct InvalidToken;
 
 impl Bearer {
     /// Parses a token or a JWT, ignoring surrounding whitespace.
     ///
     /// # Errors
-    /// The prefix is missing, or a character is invalid.
+    /// The text is not one word of visible ASCII.
     pub fn parse(text: &str) -> Result<Bearer, InvalidToken> {
         let text = text.trim();
-        let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-        if is_jwt(text) || (text.starts_with(BEARER_START) && text.bytes().all(plain)) {
+        if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic()) {
             Ok(Bearer { text: text.into(), file: None })
         } else {
             Err(InvalidToken)
@@ -64,24 +61,28 @@ impl Bearer {
     /// users can change it.
     #[must_use]
     pub fn follow_file(self, path: impl AsRef<Path>) -> Bearer {
-        self.follow(path.as_ref(), secret_file::read_again)
+        self.follow_file_in("the path of Bearer::follow_file", path.as_ref())
+    }
+
+    /// Like [`Bearer::follow_file`], with the setting that warnings name. Only for the `tenure`
+    /// command.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn follow_file_in(self, setting: &'static str, path: &Path) -> Bearer {
+        self.follow(setting, path, secret_file::read)
     }
 
     /// Like [`Bearer::follow_file`], for the token in an access file.
     #[must_use]
     pub fn follow_access_file(self, path: impl AsRef<Path>) -> Bearer {
-        self.follow(path.as_ref(), |path| Ok(AccessFile::read(path)?.token))
+        self.follow(input::access::VARIABLE, path.as_ref(), |path| Ok(AccessFile::read(path)?.token))
     }
 
-    fn follow(self, path: &Path, read: fn(&Path) -> Result<String, String>) -> Bearer {
-        if input::path::is_content(path) {
-            warn_once(&format!("cannot follow the token's file: {}", input::path::CONTENT));
-            return self;
-        }
+    fn follow(self, setting: &'static str, path: &Path, read: fn(&Path) -> Result<String, String>) -> Bearer {
         if is_pipe(path) {
             return self;
         }
-        let format = Format { name: "token", read, check: check_replacement };
+        let format = Format { name: "token", setting, read, check: check_replacement };
         Bearer { file: Some(FollowedFile::new(path, self.text.clone(), format)), ..self }
     }
 
@@ -139,8 +140,8 @@ impl Bearer {
 /// The start of a half-written token parses too, so the length must be checked.
 fn check_replacement(old: &str, new: &str) -> Result<(), &'static str> {
     let is_cut = match new.rsplit_once('.') {
-        Some((_, signature)) => signature.len() < SIGNATURE_BYTES_MIN,
-        None => old.len() >= ISSUED_BYTES && new.len() < ISSUED_BYTES,
+        Some((_, signature)) => !is_jwt(new) || signature.len() < SIGNATURE_BYTES_MIN,
+        None => !new.starts_with(BEARER_START) || (old.len() >= ISSUED_BYTES && new.len() < ISSUED_BYTES),
     };
     if is_cut || Bearer::parse(new).is_err() {
         return Err("it has no complete token; copy the new token again");
@@ -182,11 +183,18 @@ mod tests {
     }
 
     #[test]
+    fn half_written_jwt_replaces_no_token() {
+        let jwt = format!("eyJ{0}.eyJ{0}.{1}", "a".repeat(200), "b".repeat(SIGNATURE_BYTES_MIN));
+        let accepted = (0..=jwt.len()).filter(|length| check_replacement(&jwt, &jwt[..*length]).is_ok());
+        assert_eq!(Vec::from_iter(accepted), [jwt.len()]);
+    }
+
+    #[test]
     fn token_is_trimmed_and_redacted() {
         let token = Bearer::parse(" tenure-token-00-11-22\n");
         assert_eq!(token.as_ref().map(Bearer::header).as_deref(), Ok("Bearer tenure-token-00-11-22"));
         assert_eq!(format!("{token:?}"), "Ok(Bearer(…))");
-        for wrong in ["", "41", "tenure-token-a\r\nx: y", "tenure-join-00"] {
+        for wrong in ["", "a b", "tenure-token-a\r\nx: y", "a\0", "é"] {
             assert_eq!(Bearer::parse(wrong), Err(InvalidToken), "{wrong:?}");
         }
     }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use lease::{Namespace, Quoted};
 use serde_json::{Value, json};
 
-use crate::{file, pem, secret, text};
+use crate::{file, pem, text};
 
 /// The variable that names the file.
 pub const VARIABLE: &str = "TENURE_ACCESS_FILE";
@@ -38,11 +38,11 @@ impl AccessFile {
     /// # Errors
     /// The fault, without any of the content.
     pub fn parse(bytes: &[u8]) -> Result<AccessFile, String> {
-        let text = decode(bytes)?;
+        let text = text::read(bytes).map_err(|error| error.to_string())?;
         let wrong =
             |fault: &str| format!("{fault}; create the file with `tenure token create --access-file`");
         let object: Value =
-            serde_json::from_str(&text).map_err(|_| wrong("its JSON is cut off or malformed"))?;
+            serde_json::from_str(text).map_err(|_| wrong("its JSON is cut off or malformed"))?;
         let field = |name: &str| match &object[name] {
             Value::Null => Ok(None),
             Value::String(text) => Ok(Some(text.clone())),
@@ -76,7 +76,7 @@ impl AccessFile {
         {
             return Ok(first.clone());
         }
-        let access = AccessFile::parse(&file::read(path).map_err(|error| error.to_string())?)?;
+        let access = AccessFile::parse(&file::read_credential(path)?)?;
         if let Some(mode) = file::loose_mode(path).filter(|mode| mode & 0o022 != 0) {
             return Err(format!("other users can change it (mode {mode:04o}): use chmod 600"));
         }
@@ -91,17 +91,13 @@ impl AccessFile {
     /// value of `TENURE_NAMESPACE`.
     ///
     /// # Errors
-    /// As [`AccessFile::read`], with the path. Also fails if the two namespaces differ.
+    /// As [`AccessFile::read`]. Also fails if the two namespaces differ.
     pub fn open(path: &Path, namespace: Option<&str>) -> Result<(PathBuf, AccessFile), String> {
-        let shown = path.to_string_lossy();
-        if secret::is_in(&shown) || shown.trim_start().starts_with('{') || crate::path::is_content(path) {
-            return Err(crate::path::CONTENT.to_owned());
-        }
-        let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
-        let access = AccessFile::read(&path).map_err(|fault| format!("{shown}: {fault}"))?;
+        let path = std::path::absolute(path).map_err(|error| error.to_string())?;
+        let access = AccessFile::read(&path)?;
         match (access.namespace.as_deref(), namespace) {
             (Some(own), Some(other)) if own != other => Err(format!(
-                "{shown} has the namespace {}, but TENURE_NAMESPACE is {}: unset that variable",
+                "its file has the namespace {}, but TENURE_NAMESPACE is {}: unset that variable",
                 Quoted(own),
                 Quoted(other)
             )),
@@ -124,23 +120,12 @@ pub fn read_ca(path: &Path) -> Result<Vec<u8>, String> {
     if first_content(path).is_some() {
         return Ok(AccessFile::read(path)?.ca.ok_or("`ca` is missing")?.into_bytes());
     }
-    file::read(path).map_err(|error| format!("it cannot be read: {error}"))
+    file::read_credential(path)
 }
 
 /// What this process first read from the file at this absolute path.
 pub fn first_content(path: &Path) -> Option<&'static AccessFile> {
     FIRST.get().filter(|(first, _)| first == path).map(|(_, access)| access)
-}
-
-/// Also accepts UTF-16 with a byte-order mark, as the other clients do.
-fn decode(bytes: &[u8]) -> Result<String, String> {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return text::read(bytes).map(str::to_owned).map_err(|error| error.to_string()),
-    };
-    let units: Vec<u16> = bytes[2..].as_chunks().0.iter().copied().map(unit).collect();
-    String::from_utf16(&units).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -21,6 +21,14 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Like [`read`], for a setting that names a token, a key, a certificate or an access file.
+///
+/// # Errors
+/// The cause, without the path: that may be the secret itself.
+pub fn read_credential(path: &Path) -> Result<Vec<u8>, String> {
+    read(path).map_err(|error| format!("it must be a file's path, but the file cannot be read: {error}"))
+}
+
 /// Returns the file's mode if it is too permissive for a secret. Returns `None` if the mode is safe
 /// or the file does not exist.
 ///

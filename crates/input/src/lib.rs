@@ -2,30 +2,28 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`text`] | decodes text files; strips a byte-order mark, and reports UTF-16 as such |
+//! | [`text`] | decodes UTF-8 files, and drops a byte-order mark |
 //! | [`mod@file`] | reads small files, and checks the permissions of secret ones |
 //! | [`access`] | parses and writes a client's access file |
-//! | [`pem`] | parses certificates and private keys, even with lost or escaped line breaks |
-//! | [`certificate`] | reads the expiry of certificates, and verifies handshake signatures |
+//! | [`pem`] | parses certificates and private keys |
+//! | [`certificate`] | names the TLS algorithms, and reads the expiry of certificates |
 //! | [`secret`] | redacts tokens and private keys in messages |
-//! | [`mod@path`] | detects a file's content in place of its path |
 //! | [`json`] | escapes invisible characters in JSON output |
 //! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
 //! | [`variables`] | finds likely mistakes in environment variables |
 //!
 //! Errors never quote the input, except for an unknown unit. This keeps a damaged key or token out
-//! of the logs.
+//! of the logs. An error about a credential has no path either, because that may be a pasted
+//! secret. The caller adds the name of the setting.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "tests may panic"))]
 
 pub mod access;
-mod base64;
 pub mod certificate;
 pub mod duration;
 pub mod file;
 pub mod json;
 pub mod message;
-pub mod path;
 pub mod pem;
 pub mod secret;
 pub mod size;

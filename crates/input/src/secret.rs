@@ -1,7 +1,8 @@
 //! Redacts secrets in messages.
 //!
-//! Messages must not contain secrets in the first place. This is the second line of defence, for a
-//! secret in the wrong place, such as a token passed as a file name.
+//! An error about a credential never has the setting's value. This filter guards the other
+//! messages, which quote their input: a database's URL, a token in place of a name, or the output
+//! of a job.
 //!
 //! | before | after |
 //! |---|---|
@@ -50,14 +51,9 @@ pub fn is_jwt(text: &str) -> bool {
 
 /// The claim `exp` of a JWT, in Unix seconds. The signature is not verified.
 pub fn jwt_expiry(text: &str) -> Option<u64> {
-    let claims = crate::base64::decode(text.split('.').nth(1)?)?;
+    let claims = data_encoding::BASE64URL_NOPAD.decode(text.split('.').nth(1)?.as_bytes()).ok()?;
     let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
     claims["exp"].as_f64().map(|seconds| seconds as u64)
-}
-
-/// Whether `text` appears to contain a secret.
-pub fn is_in(text: &str) -> bool {
-    matches!(hidden(text), Cow::Owned(_))
 }
 
 /// Replaces each secret in `text` with `…`.
@@ -165,7 +161,6 @@ mod tests {
         ];
         for (text, shown) in cases {
             assert_eq!(hidden(text), shown);
-            assert!(is_in(text));
         }
     }
 
@@ -183,7 +178,7 @@ mod tests {
         ];
         for (text, shown) in cases {
             assert_eq!(hidden(text), shown);
-            assert!(!is_in(shown), "{shown}");
+            assert_eq!(hidden(shown), shown);
         }
     }
 
@@ -199,9 +194,10 @@ mod tests {
         ];
         for (text, shown) in cases {
             assert_eq!(hidden(text), shown);
-            assert!(!is_in(shown), "{shown}");
+            assert_eq!(hidden(shown), shown);
         }
-        assert!(!is_in("the password is wrong; set passfile=FILE"));
+        let harmless = "the password is wrong; set passfile=FILE";
+        assert_eq!(hidden(harmless), harmless);
     }
 
     #[test]
@@ -225,7 +221,6 @@ mod tests {
             "-----BEGIN CERTIFICATE-----MIIB",
         ] {
             assert_eq!(hidden(text), text);
-            assert!(!is_in(text));
         }
     }
 }

@@ -80,7 +80,7 @@ pub use activity::{
 pub use config::{
     ClusterName, Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel,
     MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES, Mistake, Origin, Setting, Throttle, check_file,
-    check_file_with_warnings, misspelt_env, parse_voters, print_config, print_set,
+    check_file_with_warnings, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
 pub use diagnostics::{CertificateState, Diagnostics, PeerState, Reachability};

@@ -54,18 +54,13 @@ pub(super) fn join(args: &Join) -> Result<Exit, Failure> {
     let source = invitation_file
         .clone()
         .ok_or_else(|| Failure::usage("give --host and --invitation-file, or --token and --address"))?;
-    if [&folder, &source].iter().any(|path| input::secret::is_in(&path.to_string_lossy().to_lowercase())) {
-        return Err(Failure::usage(
-            "other users can see a secret in an argument: use `--invitation-file -`, and paste it",
-        ));
-    }
     if *if_needed && let Some(member) = ExistingMember::in_folder(&folder) {
         return repeat(args, &member, &folder, &source);
     }
     service::warn_of_underscores(hosts);
     let command = service::start_command(&folder, *system);
-    let text = read(&source).map_err(|why| invalid(&source, why))?;
-    let invitation = parse_invitation(&source, &text)?;
+    let text = read(&source).map_err(invalid)?;
+    let invitation = text.parse::<InvitationText>().map_err(invalid)?;
     let file = folder.join("tenure.toml");
     let init = Init { folder, hosts: hosts.clone(), listen: *listen };
     let join = InvitedJoin { invitation, init, address: args.address.clone(), patience: args.patience };
@@ -93,7 +88,7 @@ fn repeat(args: &Join, member: &ExistingMember, folder: &Path, source: &Path) ->
     let config = member.config();
     let would_prompt = source == Path::new("-") && stdin().is_terminal();
     let text = if would_prompt { String::new() } else { read(source).unwrap_or_default() };
-    let is_foreign = !text.trim().is_empty() && !member.is_in_cluster_of(&parse_invitation(source, &text)?);
+    let is_foreign = !text.trim().is_empty() && !member.is_in_cluster_of(&text.parse().map_err(invalid)?);
     let options = [
         ("cluster's invitation", config.managed.is_some() && !is_foreign),
         ("--host", member.has_hosts(&args.invited.hosts)),
@@ -109,18 +104,15 @@ fn repeat(args: &Join, member: &ExistingMember, folder: &Path, source: &Path) ->
     service::start_and_wait(args.patience)
 }
 
-fn parse_invitation(source: &Path, text: &str) -> Result<InvitationText, Failure> {
-    text.parse().map_err(|why| invalid(source, why))
-}
-
-fn invalid(source: &Path, why: impl std::fmt::Display) -> Failure {
-    Failure::usage(format!("--invitation-file {}: {why}", source.display()))
+/// Omits the path, which may be the invitation itself.
+fn invalid(why: impl std::fmt::Display) -> Failure {
+    Failure::usage(format!("--invitation-file: {why}"))
 }
 
 fn read(path: &Path) -> Result<String, Box<dyn std::error::Error>> {
     let mut bytes = Vec::new();
     if path != Path::new("-") {
-        bytes = input::file::read(path)?;
+        bytes = input::file::read_credential(path)?;
     } else if stdin().is_terminal() {
         say("Paste the invitation, and press Enter:");
         bytes = stdin().lines().next().transpose()?.unwrap_or_default().into_bytes();

@@ -102,19 +102,21 @@ fn errors_name_the_variable() {
         (&[HTTPS, (CA, &missing)], CA),
         (&[HTTPS, (CERT, &missing)], KEY),
         (&[HTTPS, (KEY, &missing)], CERT),
-        (&[(CREDENTIAL, "41")], CREDENTIAL),
+        (&[(CREDENTIAL, "two words")], CREDENTIAL),
         (&[(TOKEN_FILE, "")], TOKEN_FILE),
         (&[(TOKEN_FILE, &missing)], TOKEN_FILE),
         (&[(TOKEN_FILE, &writable)], TOKEN_FILE),
     ];
     for (variables, expected) in cases {
-        assert_eq!(options(variables).unwrap_err().variable(), expected, "{variables:?}");
+        let error = options(variables).unwrap_err();
+        assert_eq!(error.variable(), expected, "{variables:?}");
+        assert!(!error.to_string().contains(&writable), "{error}");
     }
 }
 
 #[test]
 fn errors_never_show_a_secret() {
-    let misplaced = format!("tenure-token-0123456789abcdef-{}-01234567!", "5a".repeat(32));
+    let misplaced = format!("tenure-token-0123456789abcdef-{}-01234567 x", "5a".repeat(32));
     for variable in [ENDPOINTS, CA, CERT, KEY, CREDENTIAL, TOKEN_FILE, TOKEN] {
         let error = options(&[(variable, &misplaced)]).unwrap_err();
         assert!(!format!("{error} {error:?}").contains("5a5a"), "{error}");

@@ -4,13 +4,12 @@
 //! certificate arrive from the member as TLS alerts.
 
 use std::io::{Error, ErrorKind};
-use std::path::Path;
 
 use api::wire::Span;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{AlertDescription, CertificateError, Error as TlsFailure};
 
-use super::{ClientCertFiles, Tls};
+use super::Tls;
 
 /// The most names of a certificate that a message shows.
 const NAMES_MAX: usize = 8;
@@ -39,19 +38,20 @@ fn describe_tls_error(failure: &TlsFailure, tls: &Tls) -> String {
         TlsFailure::InvalidMessage(_) => {
             "it does not speak TLS: if that is intended, use http:// instead of https://".to_owned()
         }
-        TlsFailure::InvalidCertificate(cause) => describe_server_certificate(cause, &tls.files.ca),
-        TlsFailure::AlertReceived(alert) => describe_alert(*alert, tls.files.own.as_ref()),
+        TlsFailure::InvalidCertificate(cause) => describe_server_certificate(cause, tls.settings.ca),
+        TlsFailure::AlertReceived(alert) => {
+            describe_alert(*alert, tls.files.own.as_ref().map(|_| tls.settings.cert))
+        }
         failure => failure.to_string(),
     }
 }
 
 /// Describes an error in the member's certificate.
-fn describe_server_certificate(cause: &CertificateError, ca: &Path) -> String {
+fn describe_server_certificate(cause: &CertificateError, ca: &str) -> String {
     match cause {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => format!(
-            "the CA in {} did not issue its certificate: use that cluster's CA, or check which server \
-             has this address",
-            ca.display()
+            "the CA in {ca} did not issue its certificate: use that cluster's CA, or check which server \
+             has this address"
         ),
         CertificateError::NotValidForNameContext { expected, presented } => {
             // A URI names an identity, not a host.
@@ -80,8 +80,9 @@ fn describe_server_certificate(cause: &CertificateError, ca: &Path) -> String {
 }
 
 /// Describes an alert from the member. An alert is only a code; the member's log has the details.
-fn describe_alert(alert: AlertDescription, own: Option<&ClientCertFiles>) -> String {
-    let Some(ClientCertFiles { cert, .. }) = own else {
+/// `own` is the setting of the client certificate, if there is one.
+fn describe_alert(alert: AlertDescription, own: Option<&str>) -> String {
+    let Some(setting) = own else {
         return match alert {
             AlertDescription::CertificateRequired => {
                 "it requires a client certificate: use --cert and --key, or TENURE_CERT and TENURE_KEY"
@@ -90,7 +91,7 @@ fn describe_alert(alert: AlertDescription, own: Option<&ClientCertFiles>) -> Str
             alert => format!("it ended the handshake: {alert:?}; its log says more"),
         };
     };
-    let cert = cert.display();
+    let cert = format!("the certificate in {setting}");
     match alert {
         AlertDescription::CertificateRequired => {
             format!(
@@ -115,7 +116,7 @@ fn describe_alert(alert: AlertDescription, own: Option<&ClientCertFiles>) -> Str
         | AlertDescription::UnsupportedCertificate
         | AlertDescription::DecryptError
         | AlertDescription::AccessDenied => {
-            format!("it refuses the certificate {cert} ({alert:?}): its log says more")
+            format!("it refuses {cert} ({alert:?}): its log says more")
         }
         alert => format!("it ended the handshake: {alert:?}; its log says more"),
     }

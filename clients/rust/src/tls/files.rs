@@ -25,32 +25,20 @@ impl Stamps {
     }
 }
 
-/// Refuses a file's content in place of its path. The error names only the field.
-pub(super) fn check_paths(files: &TlsFiles) -> Result<(), TlsError> {
-    let own = files.own.iter().flat_map(|own| [("cert", &own.cert), ("key", &own.key)]);
-    match own.chain([("ca", &files.ca)]).find(|(_, path)| input::path::is_content(path)) {
-        Some((field, _)) => Err(wrong(Path::new(field), input::path::CONTENT.to_owned())),
-        None => Ok(()),
-    }
+/// The certificates in the file of a setting.
+pub(super) fn certificates(
+    setting: &'static str,
+    path: &Path,
+) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let wrong = |why| TlsError { setting, why };
+    let text = input::access::read_ca(path).map_err(wrong)?;
+    pem::certificates(&text).map_err(|fault| wrong(fault.to_string()))
 }
 
-fn wrong(path: &Path, why: String) -> TlsError {
-    TlsError { path: path.to_owned(), why }
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    input::file::read(path).map_err(|error| wrong(path, format!("it cannot be read: {error}")))
-}
-
-/// The certificates in a file.
-pub(super) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let text = input::access::read_ca(path).map_err(|why| wrong(path, why))?;
-    pem::certificates(&text).map_err(|fault| wrong(path, fault.to_string()))
-}
-
-/// The key in a file.
-pub(super) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-    let bytes = read(path)?;
-    secret_file::check_mode(path).map_err(|why| wrong(path, why))?;
-    pem::private_key(&bytes).map_err(|fault| wrong(path, fault.to_string()))
+/// The key in the file of a setting.
+pub(super) fn private_key(setting: &'static str, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    let wrong = |why| TlsError { setting, why };
+    let bytes = input::file::read_credential(path).map_err(wrong)?;
+    secret_file::check_mode(setting, path).map_err(wrong)?;
+    pem::private_key(&bytes).map_err(|fault| wrong(fault.to_string()))
 }

@@ -19,7 +19,7 @@ mod tests;
 mod tickets;
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -57,12 +57,23 @@ pub struct ClientCertFiles {
     pub key: PathBuf,
 }
 
+/// The settings through which [`TlsFiles`] came. Messages name these, and never a path. Only for
+/// the `tenure` command.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct TlsSettings {
+    pub ca: &'static str,
+    pub cert: &'static str,
+    pub key: &'static str,
+}
+
 /// A TLS configuration that reloads its files when they change. Clones share it.
 ///
 /// It keeps the session tickets of its connections, so that later connections can resume them.
 #[derive(Clone)]
 pub struct Tls {
     files: Arc<TlsFiles>,
+    settings: Arc<TlsSettings>,
     read: Arc<Mutex<LoadedConfig>>,
     /// When the running reload started, if there is one.
     reload_started: Arc<Mutex<Option<Instant>>>,
@@ -84,11 +95,13 @@ struct Reload {
     since: Instant,
 }
 
-/// A certificate or key file is unusable. The message names the file and the reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A certificate or key file is unusable. The message names the setting and the reason, but not
+/// the path, which may be a pasted secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{setting}: {why}")]
 pub struct TlsError {
-    pub(crate) path: PathBuf,
-    why: String,
+    pub(crate) setting: &'static str,
+    pub(crate) why: String,
 }
 
 impl Tls {
@@ -97,10 +110,18 @@ impl Tls {
     /// # Errors
     /// A file is unreadable or invalid, or the key's permissions are too open.
     pub fn load(files: TlsFiles) -> Result<Tls, TlsError> {
-        files::check_paths(&files)?;
-        let read = LoadedConfig::of(&files)?;
+        let settings =
+            TlsSettings { ca: "TlsFiles::ca", cert: "ClientCertFiles::cert", key: "ClientCertFiles::key" };
+        Tls::load_from(settings, files)
+    }
+
+    /// Like [`Tls::load`], with other names in its messages. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub fn load_from(settings: TlsSettings, files: TlsFiles) -> Result<Tls, TlsError> {
+        let read = LoadedConfig::of(&settings, &files)?;
         Ok(Tls {
             files: Arc::new(files),
+            settings: Arc::new(settings),
             read: Arc::new(Mutex::new(read)),
             reload_started: Arc::default(),
             tickets: Arc::default(),
@@ -172,12 +193,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Reload {
     /// Holds no lock during file I/O, which may hang.
     fn run(self) {
-        let Tls { files, .. } = &self.tls;
+        let Tls { files, settings, .. } = &self.tls;
         let stamps = Stamps::of(files);
         if self.tls.read().stamps == stamps {
             return;
         }
-        let again = LoadedConfig::of(files);
+        let again = LoadedConfig::of(settings, files);
         let mut read = self.tls.read();
         match again {
             // This reload was abandoned, and a later one may have read newer files.
@@ -202,40 +223,37 @@ impl Drop for Reload {
 }
 
 impl LoadedConfig {
-    fn of(files: &TlsFiles) -> Result<LoadedConfig, TlsError> {
+    fn of(settings: &TlsSettings, files: &TlsFiles) -> Result<LoadedConfig, TlsError> {
         // Read the files' metadata first, so that the next reload detects a change during this
         // read.
         let stamps = Stamps::of(files);
-        let wrong = |path: &Path, why: String| TlsError { path: path.to_owned(), why };
+        let wrong = |setting, why| TlsError { setting, why };
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(&files.ca)? {
+        for certificate in certificates(settings.ca, &files.ca)? {
             roots
                 .add(certificate)
-                .map_err(|error| wrong(&files.ca, format!("not a valid CA certificate: {error}")))?;
+                .map_err(|error| wrong(settings.ca, format!("not a valid CA certificate: {error}")))?;
         }
         let mut provider = input::certificate::provider();
         // Prefer the suite with SHA-256. Most CPUs have instructions for it, but not for SHA-384.
         provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
         let builder = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&[&version::TLS13])
-            .map_err(|error| wrong(&files.ca, error.to_string()))?
+            .map_err(|error| wrong(settings.ca, error.to_string()))?
             .with_root_certificates(roots);
         let mut config = match &files.own {
             None => builder.with_no_client_auth(),
             Some(ClientCertFiles { cert, key }) => {
-                let pair = (certificates(cert)?, private_key(key)?);
+                let pair = (certificates(settings.cert, cert)?, private_key(settings.key, key)?);
                 builder.with_client_auth_cert(pair.0, pair.1).map_err(|error| match error {
                     rustls::Error::InconsistentKeys(_) => wrong(
-                        key,
-                        format!(
-                            "it is not the key of {}: use a matching certificate and key",
-                            cert.display()
-                        ),
+                        settings.key,
+                        format!("it is not the key of {}: use a matching certificate and key", settings.cert),
                     ),
                     error @ rustls::Error::InvalidCertificate(_) => {
-                        wrong(cert, format!("it must be X.509 version 3: {error}"))
+                        wrong(settings.cert, format!("it must be X.509 version 3: {error}"))
                     }
-                    error => wrong(key, format!("it cannot be used: {error}")),
+                    error => wrong(settings.key, format!("it cannot be used: {error}")),
                 })?
             }
         };
@@ -250,12 +268,3 @@ impl fmt::Debug for Tls {
         write!(f, "Tls({:?})", self.files)
     }
 }
-
-impl fmt::Display for TlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Users sometimes pass the secret itself instead of a path.
-        f.write_str(&input::secret::hidden(&format!("{}: {}", self.path.display(), self.why)))
-    }
-}
-
-impl std::error::Error for TlsError {}

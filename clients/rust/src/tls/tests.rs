@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::time::Duration;
 
 use rcgen::{CertificateParams, KeyPair};
@@ -28,7 +29,7 @@ fn set_mode(path: &Path, mode: u32) {
 }
 
 #[test]
-fn load_error_names_file_and_reason() {
+fn load_error_names_setting_and_reason() {
     let folder = tempfile::tempdir().unwrap();
     let (ca, own, other) =
         (made(folder.path(), "ca").cert, made(folder.path(), "own"), made(folder.path(), "other"));
@@ -36,23 +37,23 @@ fn load_error_names_file_and_reason() {
         |ca: &Path, own: &ClientCertFiles| Tls::load(TlsFiles { ca: ca.to_owned(), own: Some(own.clone()) });
     assert!(with(&ca, &own).is_ok() && Tls::load(TlsFiles { ca: ca.clone(), own: None }).is_ok());
 
-    let refused = |ca: &Path, own: &ClientCertFiles, path: &Path, words: &str| {
+    let refused = |ca: &Path, own: &ClientCertFiles, field: &str, words: &str| {
         let error = with(ca, own).unwrap_err().to_string();
-        assert!(error.starts_with(&format!("{}: ", path.display())) && error.contains(words), "{error}");
+        assert!(error.contains(&format!("::{field}: ")) && error.contains(words), "{error}");
+        assert!(!error.contains(folder.path().to_str().unwrap()), "{error}");
     };
-    let none = folder.path().join("none");
-    refused(&none, &own, &none, "cannot be read: No such file");
-    refused(&own.key, &own, &own.key, "no certificate");
-    refused(&ca, &ClientCertFiles { cert: own.key.clone(), ..own.clone() }, &own.key, "no certificate");
-    refused(&ca, &ClientCertFiles { key: other.key.clone(), ..own.clone() }, &other.key, "not the key of");
+    refused(&folder.path().join("none"), &own, "ca", "cannot be read: No such file");
+    refused(&own.key, &own, "ca", "no certificate");
+    refused(&ca, &ClientCertFiles { cert: own.key.clone(), ..own.clone() }, "cert", "no certificate");
+    refused(&ca, &ClientCertFiles { key: other.key.clone(), ..own.clone() }, "key", "not the key of");
     set_mode(&own.cert, 0o600);
-    refused(&ca, &ClientCertFiles { key: own.cert.clone(), ..own.clone() }, &own.cert, "no private key");
+    refused(&ca, &ClientCertFiles { key: own.cert.clone(), ..own.clone() }, "key", "no private key");
     set_mode(&own.key, 0o664);
-    refused(&ca, &own, &own.key, "0664): chmod 600");
+    refused(&ca, &own, "key", "0664): use chmod 600");
     set_mode(&own.key, 0o600);
     fs::write(&own.key, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n")
         .unwrap();
-    refused(&ca, &own, &own.key, "password");
+    refused(&ca, &own, "key", "password");
 }
 
 #[tokio::test]
@@ -157,9 +158,9 @@ fn each_failure_says_what_to_do() {
     let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
     let expected = ServerName::try_from("a.example").unwrap();
     let presented = vec![r#"DnsName("b.example")"#.to_owned(), "IpAddress(10.0.0.7)".to_owned()];
-    let (ca, cert) = (ca.display().to_string(), own.cert.display().to_string());
+    let (ca, cert) = ("TlsFiles::ca", "ClientCertFiles::cert");
     let cases = [
-        (theirs(CertificateError::UnknownIssuer), vec!["did not issue", &ca]),
+        (theirs(CertificateError::UnknownIssuer), vec!["did not issue", ca]),
         (
             theirs(CertificateError::NotValidForNameContext { expected, presented }),
             vec!["not for a.example, but for b.example, 10.0.0.7:", "--host"],
@@ -173,9 +174,9 @@ fn each_failure_says_what_to_do() {
             vec!["not valid for another 1m0s", "clock"],
         ),
         (alert(AlertDescription::CertificateRequired, &anonymous), vec!["--cert", "TENURE_KEY"]),
-        (alert(AlertDescription::UnknownCA, &known), vec!["does not know the CA that issued", &cert]),
-        (alert(AlertDescription::CertificateExpired, &known), vec!["expired, or is not yet valid", &cert]),
-        (alert(AlertDescription::BadCertificate, &known), vec!["refuses the certificate", &cert, "log"]),
+        (alert(AlertDescription::UnknownCA, &known), vec!["does not know the CA that issued", cert]),
+        (alert(AlertDescription::CertificateExpired, &known), vec!["expired, or is not yet valid", cert]),
+        (alert(AlertDescription::BadCertificate, &known), vec!["refuses the certificate", cert, "log"]),
         (
             said(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType), &known),
             vec!["does not speak TLS", "http://"],

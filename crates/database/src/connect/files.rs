@@ -33,7 +33,10 @@ impl File {
             Some(mode) => Err(self
                 .invalid(format!("other users have access (mode {mode:o})"))
                 .with_remedy("restrict the file with chmod 600")),
-            None => self.read(),
+            // The path is omitted, because it may be the secret itself.
+            None => input::file::read_credential(&self.path).map_err(|cause| {
+                Error::new(ErrorKind::Configuration, format!("{}: {cause}", self.parameter))
+            }),
         }
     }
 

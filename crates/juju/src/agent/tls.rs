@@ -43,9 +43,9 @@ pub fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
 }
 
 fn roots(ca: &Path) -> Result<RootCertStore, String> {
-    let wrong = |why: String| format!("{}: {why}", ca.display());
+    let wrong = |why: String| format!("the CA is unusable: {why}");
     let mut roots = RootCertStore::empty();
-    let text = input::file::read(ca).map_err(|error| wrong(format!("it cannot be read: {error}")))?;
+    let text = input::file::read_credential(ca).map_err(wrong)?;
     for certificate in input::pem::certificates(&text).map_err(|fault| wrong(fault.to_string()))? {
         roots.add(certificate).map_err(|error| wrong(format!("invalid CA certificate: {error}")))?;
     }

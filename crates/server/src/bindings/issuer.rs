@@ -179,7 +179,10 @@ fn prepare(
     roots.add_parsable_certificates(cas.map_err(|fault| format!("{}: {fault}", ca.display()))?);
     let mut head = Builder::new();
     if let Some(path) = token_file {
-        head = head.header(header::AUTHORIZATION, format!("Bearer {}", read_text(path)?.trim()));
+        let invalid = |fault: String| format!("keys_token_file: {fault}");
+        let bytes = input::file::read_credential(path).map_err(invalid)?;
+        let token = input::text::read(&bytes).map_err(|error| invalid(error.to_string()))?;
+        head = head.header(header::AUTHORIZATION, format!("Bearer {}", token.trim()));
     }
     Ok((WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build()?, head))
 }

@@ -1,6 +1,30 @@
 //! The table of all settings. The parser, `--print-config` and `docs/reference/configuration.md` use it.
 
-use input::variables::{CLIENT_VARIABLES, OTHER_VARIABLES, distance};
+/// The variables that clients read.
+const CLIENT_VARIABLES: [&str; 10] = [
+    "TENURE_ACCESS_FILE",
+    "TENURE_CA",
+    "TENURE_CERT",
+    "TENURE_CREDENTIAL",
+    "TENURE_ENDPOINTS",
+    "TENURE_HOLDER",
+    "TENURE_KEY",
+    "TENURE_NAMESPACE",
+    "TENURE_TOKEN",
+    "TENURE_TOKEN_FILE",
+];
+
+/// The other variables that the program reads or sets, except for a server's settings.
+const OTHER_VARIABLES: [&str; 8] = [
+    "TENURE_CONFIG",
+    "TENURE_HELD",
+    "TENURE_LEASE",
+    "TENURE_LEASES",
+    "TENURE_OCCURRENCE",
+    "TENURE_SCHEDULED_AT",
+    "TENURE_SLOT",
+    "TENURE_TOKENS",
+];
 
 /// One setting. Its environment variable is `TENURE_` plus the key in upper case, with `_` for each
 /// dot.
@@ -185,7 +209,7 @@ impl Setting {
 
 /// Finds the first of `names` that looks like a misspelling of a known variable. Returns the
 /// misspelt name and the correct one. Other `TENURE_` variables are ignored.
-pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, String)> {
+pub(super) fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, String)> {
     let settings: Vec<String> = KEYS.iter().map(Setting::env).collect();
     let known = || {
         let all = settings.iter().map(String::as_str).chain(CLIENT_VARIABLES).chain(OTHER_VARIABLES);
@@ -209,7 +233,9 @@ fn is_service_link(name: &str) -> bool {
 
 /// The known word that is most similar to `word`, if one is close enough.
 pub(super) fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let near = known.map(|known| (distance(word, known), known)).min()?;
+    // A word of twice the length is never close enough, and may be huge.
+    let candidates = known.filter(|known| word.len() <= 2 * known.len());
+    let near = candidates.map(|known| (strsim::levenshtein(word, known), known)).min()?;
     // Short words may differ by only one letter: PORT is two edits from CERT, and unrelated.
     (near.0 <= (near.1.len() / 3).max(1)).then_some(near.1)
 }
@@ -221,7 +247,7 @@ mod tests {
     #[test]
     fn clients_take_no_setting_for_a_misspelling() {
         for name in KEYS.iter().map(Setting::env) {
-            assert_eq!(input::variables::intended(&name), None, "{name}");
+            assert_eq!(input::variables::name_warning(&name), None, "{name}");
         }
     }
 

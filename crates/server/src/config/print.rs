@@ -42,6 +42,15 @@ pub(super) fn print_with(
             Some((_, origin)) if value::is_secret(setting.key) => {
                 format!("# {} is set by {origin}; its value is not shown.", setting.key)
             }
+            Some((_, origin))
+                if value::names_key_file(setting.key)
+                    && raws.get_path(setting.key).is_none_or(|path| !path.exists()) =>
+            {
+                format!(
+                    "# {} is set by {origin}, but not to a file's path; its value is not shown.",
+                    setting.key
+                )
+            }
             Some((_, origin)) if value::is_url(setting.key) => {
                 store::url(&raws, setting.key).map_or(String::new(), |url| of_url(setting, &url, origin))
             }

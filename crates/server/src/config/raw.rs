@@ -56,10 +56,6 @@ impl RawSettings {
 
     /// Adds the values of a file.
     fn add_file(&mut self, path: &Path) {
-        if input::path::is_content(path) {
-            let cause = input::path::CONTENT.to_owned();
-            return self.mistake(None, ConfigError::File { path: "(not shown)".into(), cause });
-        }
         let read = std::fs::read(path).map_err(|error| error.to_string());
         let text = read.and_then(|bytes| match input::text::read(&bytes) {
             Ok(text) if text.trim().is_empty() => {

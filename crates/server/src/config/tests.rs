@@ -193,10 +193,10 @@ fn unreadable_file_is_reported_with_the_cause() {
     };
     assert!(error(folder.0.path().join("none.toml")).contains("No such file"));
     assert!(error(folder.0.path().to_owned()).contains("directory"));
-    assert!(error(folder.file(b"data = \"\xff\"")).contains("not UTF-8 at byte 8"));
+    assert!(error(folder.file(b"data = \"\xff\"")).contains("not UTF-8"));
     assert!(error(folder.file(" \n")).contains("it is empty"));
     let utf16: Vec<u8> = "\u{feff}data = \"d\"\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert!(error(folder.file(utf16)).contains("it is UTF-16"));
+    assert!(error(folder.file(utf16)).contains("it is not UTF-8"));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use input::duration::GoDuration;
@@ -46,16 +46,10 @@ impl RawValue {
     /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
         // Any part of a malformed URL may be the password.
-        if is_secret(key) || is_url(key) || self.is_unmarked_content() {
+        if is_secret(key) || is_url(key) || names_key_file(key) {
             return "invalid (the value is not shown)".to_owned();
         }
         input::secret::hidden(&self.to_string()).into_owned()
-    }
-
-    /// Whether this is a file's content in which `input::secret` finds nothing to hide, such as Base64.
-    fn is_unmarked_content(&self) -> bool {
-        self.words()
-            .is_some_and(|text| input::path::is_content(Path::new(text)) && !input::secret::is_in(text))
     }
 
     pub(super) fn words(&self) -> Option<&str> {
@@ -130,6 +124,11 @@ pub(super) fn is_secret(key: &str) -> bool {
     key == "auth.first_token"
 }
 
+/// Whether a setting is the path of a private key. An operator may put the key itself there.
+pub(super) fn names_key_file(key: &str) -> bool {
+    matches!(key, "tls.key" | "peer.tls.key")
+}
+
 /// Whether a setting is the URL of a database, which may contain a password.
 pub(super) fn is_url(key: &str) -> bool {
     matches!(key, "store.url" | "mirror.postgres")
@@ -143,11 +142,6 @@ pub(super) fn path(raw: &RawValue) -> ParseResult<PathBuf> {
         return Err("a path: the URL of a database belongs in --store or store.url".to_owned());
     }
     match raw {
-        RawValue::Text(text) | RawValue::Word(text)
-            if input::secret::is_in(text) || raw.is_unmarked_content() =>
-        {
-            Err("the path of the file, not its contents".to_owned())
-        }
         RawValue::Path(path) if !path.as_os_str().is_empty() => Ok(path.clone()),
         RawValue::Text(text) | RawValue::Word(text) if !text.is_empty() => Ok(PathBuf::from(text)),
         _ => Err("a path, as a string".to_owned()),

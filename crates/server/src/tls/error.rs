@@ -1,8 +1,9 @@
-//! Errors in certificate, key and CA files. Each names the file, the problem and a remedy.
+//! Errors in certificate, key and CA files. Each names the file or its setting, the problem and a remedy.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use input::pem::InvalidPem;
 use time::OffsetDateTime;
 
 /// Why a port's TLS files cannot be used.
@@ -30,26 +31,23 @@ pub enum TlsError {
         /// The file's mode.
         mode: u32,
     },
-    /// There is no certificate in a file that should hold one.
-    #[error("{path} contains no certificate: expected PEM that begins with -----BEGIN CERTIFICATE-----")]
-    NoCertificate {
-        /// The file.
+    /// A key cannot be read. The message omits the path, which may be the key itself.
+    #[error("{setting}: {cause}. `tenure init` creates a member's key")]
+    UnreadableKey {
+        /// The setting that names the file.
+        setting: &'static str,
+        /// The setting's value.
         path: PathBuf,
+        /// The reason.
+        cause: String,
     },
-    /// There is no key in a file that should hold one.
-    #[error("{path} contains no key: expected PEM that begins with -----BEGIN PRIVATE KEY-----")]
-    NoKey {
+    /// A file does not hold what its setting needs.
+    #[error("{path}: {fault}")]
+    Pem {
         /// The file.
         path: PathBuf,
-    },
-    /// A key is locked with a password.
-    #[error(
-        "the key {path} is locked with a password, which an unattended server cannot enter: store it \
-         without a password, with mode 0600"
-    )]
-    Encrypted {
-        /// The file.
-        path: PathBuf,
+        /// What it must hold.
+        fault: InvalidPem,
     },
     /// A file is malformed.
     #[error("{path} is malformed: {cause}; replace it with the correct file")]
@@ -129,9 +127,8 @@ impl TlsError {
         match self {
             TlsError::Unreadable { path, .. }
             | TlsError::InsecureMode { path, .. }
-            | TlsError::NoCertificate { path }
-            | TlsError::NoKey { path }
-            | TlsError::Encrypted { path }
+            | TlsError::UnreadableKey { path, .. }
+            | TlsError::Pem { path, .. }
             | TlsError::Malformed { path, .. }
             | TlsError::Mismatch { key: path, .. }
             | TlsError::OwnCaMissing { ca: path, .. }

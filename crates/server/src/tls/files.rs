@@ -4,7 +4,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use input::pem::{self, InvalidPem};
+use input::pem;
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor};
 
@@ -27,17 +27,19 @@ pub(crate) struct CertifiedKey {
 }
 
 impl PemFiles {
-    /// Reads all files.
+    /// Reads all files of the port `client` or `peer`.
     ///
     /// # Errors
     /// A file is unreadable, or other users can change the key.
-    pub(super) fn read(files: &TlsFiles) -> Result<PemFiles, TlsError> {
+    pub(super) fn read(port: &str, files: &TlsFiles) -> Result<PemFiles, TlsError> {
         if let Some(mode) = mode_of(&files.key).filter(|mode| mode & 0o022 != 0) {
             return Err(TlsError::InsecureMode { path: files.key.clone(), mode });
         }
+        let setting = if port == "peer" { "peer.tls.key" } else { "tls.key" };
+        let unreadable = |cause| TlsError::UnreadableKey { setting, path: files.key.clone(), cause };
         Ok(PemFiles {
             cert: read(&files.cert)?,
-            key: read(&files.key)?,
+            key: input::file::read_credential(&files.key).map_err(unreadable)?,
             ca: files.ca.as_deref().map(read).transpose()?,
             binding_cas: files.binding_cas.iter().map(|path| read(path)).collect::<Result<_, _>>()?,
         })
@@ -139,21 +141,11 @@ pub(super) fn mode_of(path: &Path) -> Option<u32> {
 }
 
 pub(crate) fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    pem::certificates(text).map_err(|fault| of_pem(path, fault))
+    pem::certificates(text).map_err(|fault| TlsError::Pem { path: path.to_owned(), fault })
 }
 
 pub(crate) fn key(path: &Path, text: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
-    pem::private_key(text).map_err(|fault| of_pem(path, fault))
-}
-
-fn of_pem(path: &Path, fault: InvalidPem) -> TlsError {
-    let path = path.to_owned();
-    match fault {
-        InvalidPem::NoCertificate => TlsError::NoCertificate { path },
-        InvalidPem::NoKey => TlsError::NoKey { path },
-        InvalidPem::Locked => TlsError::Encrypted { path },
-        fault => TlsError::Malformed { path, cause: fault.to_string() },
-    }
+    pem::private_key(text).map_err(|fault| TlsError::Pem { path: path.to_owned(), fault })
 }
 
 /// The fingerprints of all certificates in a file.

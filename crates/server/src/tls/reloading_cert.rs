@@ -67,7 +67,7 @@ impl<T: Clone> ReloadingCert<T> {
         files: TlsFiles,
         build: impl Fn(&TlsFiles, &PemFiles) -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<ReloadingCert<T>, TlsError> {
-        let texts = PemFiles::read(&files)?;
+        let texts = PemFiles::read(port, &files)?;
         let config = build(&files, &texts)?;
         let cert = ReloadingCert {
             port,
@@ -107,7 +107,7 @@ impl<T: Clone> ReloadingCert<T> {
 
     /// Reads the files again.
     pub(crate) fn reload(&self) -> ReloadOutcome {
-        let read = PemFiles::read(&self.files).inspect(|_| self.warn_of_readable_key());
+        let read = PemFiles::read(self.port, &self.files).inspect(|_| self.warn_of_readable_key());
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let config = match read {
             Ok(texts) if texts == state.texts => {

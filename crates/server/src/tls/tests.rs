@@ -65,7 +65,7 @@ fn invalid_file_is_reported_with_cause_and_remedy() {
     let none = parent.path().join("none.crt");
     let (cert, key, ca) = (files.cert.as_path(), files.key.as_path(), files.ca.as_deref().unwrap());
     refused(&TlsFiles { cert: none.clone(), ..files.clone() }, &none, &["No such file", "tenure init"]);
-    refused(&TlsFiles { key: none.clone(), ..files.clone() }, &none, &["No such file"]);
+    refused(&TlsFiles { key: none.clone(), ..files.clone() }, Path::new("tls.key"), &["No such file"]);
     refused(&TlsFiles { ca: Some(none.clone()), ..files.clone() }, &none, &["No such file"]);
     refused(&TlsFiles { cert: parent.path().to_owned(), ..files.clone() }, parent.path(), &["directory"]);
     refused(
@@ -76,17 +76,21 @@ fn invalid_file_is_reported_with_cause_and_remedy() {
     refused(&TlsFiles { ca: Some(key.to_owned()), ..files.clone() }, key, &["no certificate"]);
     let copy = parent.path().join("copy.key");
     fs::copy(cert, &copy).unwrap();
-    refused(&TlsFiles { key: copy.clone(), ..files.clone() }, &copy, &["no key", "BEGIN PRIVATE KEY"]);
+    refused(
+        &TlsFiles { key: copy.clone(), ..files.clone() },
+        &copy,
+        &["no private key", "BEGIN PRIVATE KEY"],
+    );
     // The CA's key is valid, but does not match the certificate.
     let other = ca.with_extension("key");
     refused(&TlsFiles { key: other.clone(), ..files.clone() }, &other, &["does not match"]);
     let locked = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
     fs::write(&copy, locked).unwrap();
-    refused(&TlsFiles { key: copy.clone(), ..files.clone() }, &copy, &["locked with a password"]);
+    refused(&TlsFiles { key: copy.clone(), ..files.clone() }, &copy, &["without a password"]);
     fs::write(&copy, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
     refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["is malformed"]);
     fs::write(&copy, "-----BEGIN CERTIFICATE-----\nAAAA\n").unwrap();
-    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["is malformed"]);
+    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["damaged"]);
     fs::write(&copy, vec![b'a'; (1 << 20) + 1]).unwrap();
     refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["more than 1048576 bytes"]);
     for (mode, shown) in [(0o666, "0666"), (0o602, "0602"), (0o660, "0660")] {

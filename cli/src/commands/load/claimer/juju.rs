@@ -8,7 +8,7 @@ use api::is_model_uuid;
 use api::rules::Quoted;
 use juju::agent::{CLAIM_SECONDS, Login};
 use loadtest::workload;
-use tenure_client::{Endpoint, Tls, TlsFiles};
+use tenure_client::{Endpoint, TlsFiles};
 
 use super::{Claimer, at_port, parse_hosts};
 use crate::exit::Failure;
@@ -33,7 +33,7 @@ pub(super) fn resolve(args: &Claimer) -> Result<JujuTarget, Failure> {
     if let Some(ca) = ca {
         // Load the file now, so that a bad file is one usage error instead of an error per holder.
         let files = TlsFiles { ca: ca.to_owned(), own: None };
-        Tls::load(files).map_err(|error| Failure::usage(format!("{error}; check --ca")))?;
+        args.credentials.load_files(files)?;
     }
     let trust = ca.map(|ca| workload::Trust { ca: ca.to_owned(), own: None });
     Ok((endpoints, trust, login))
