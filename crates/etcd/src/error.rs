@@ -74,8 +74,6 @@ pub(crate) enum Error {
     Invalid(String),
     #[error("tenure: {0}")]
     Unsupported(String),
-    #[error("tenure: {0}")]
-    NeedsUpgrade(String),
     #[error("tenure: permission denied: {0}")]
     OtherKeyspace(String),
 }
@@ -87,9 +85,7 @@ impl Error {
             // etcd has code 8 for too many requests, which Patroni does not retry.
             Error::Timeout | Error::NoLeader | Error::Stopped | Error::TooManyRequests => Code::Unavailable,
             Error::LeaseNotFound | Error::UnknownService => Code::NotFound,
-            Error::LeaseExists | Error::AuthenticationOff | Error::NeedsUpgrade(_) => {
-                Code::FailedPrecondition
-            }
+            Error::LeaseExists | Error::AuthenticationOff => Code::FailedPrecondition,
             Error::TtlTooLarge | Error::Compacted | Error::FutureRevision => Code::OutOfRange,
             Error::NoSpace | Error::TooManyVisits | Error::ResponseTooLarge => Code::ResourceExhausted,
             Error::EmptyKey
@@ -135,7 +131,6 @@ impl From<AccessError> for Error {
             AccessError::InvalidKeyspace(message) => Error::Invalid(message),
             AccessError::OtherKeyspace(message) => Error::OtherKeyspace(message),
             AccessError::Unavailable(why) => why.into(),
-            AccessError::NeedsUpgrade(message) => Error::NeedsUpgrade(message),
         }
     }
 }

@@ -25,7 +25,7 @@ pub trait Service: Send + Sync + 'static {
     fn authenticates(&self) -> bool;
 
     /// Identifies the client of `request` by `token`, or else by its certificate. If
-    /// [`Service::authenticates`] is false, the token is ignored. Also checks the cluster version.
+    /// [`Service::authenticates`] is false, the token is ignored.
     fn authenticate(
         &self,
         request: &Parts,
@@ -144,8 +144,6 @@ pub enum AccessError {
     /// The member cannot verify the credential or cannot serve now, or a quota is used up
     /// (`Overloaded`).
     Unavailable(Unavailable),
-    /// The cluster version has no keys. The message names the remedy.
-    NeedsUpgrade(String),
 }
 
 /// One member of the cluster.

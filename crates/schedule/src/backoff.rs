@@ -36,20 +36,30 @@ impl Backoff {
         DELAYS_MS.get(if Bug::NeverGivenUp.is_planted() { level.min(5) } else { level }).copied()
     }
 
-    /// Counts an attempt that started `gap_ms` after the previous one.
-    pub(crate) fn add(&mut self, ending: Ending, gap_ms: u64) {
-        // Queued runners of 0.1.3 ignore the delay, and a deployment that kills them in turn must
-        // not end the occurrence.
-        let is_early =
-            self.delay_ms().is_some_and(|delay| gap_ms.saturating_add(REPORT_DELAY_MAX_MS) < delay)
-                && !Bug::EarlyStartAddsLoss.is_planted();
+    /// Counts the end of an attempt.
+    pub(crate) fn add(&mut self, ending: Ending) {
         let (losses, interruptions) = match ending {
             Ending::Success | Ending::Failure => (0, 0),
             Ending::Overrun => (LOSSES_OF_OVERRUN, 0),
-            Ending::Loss if !is_early => (1, 1),
-            Ending::Loss | Ending::Shutdown | Ending::Revoke => (0, 1),
+            Ending::Loss => (1, 1),
+            Ending::Shutdown | Ending::Revoke => (0, 1),
         };
         self.losses = self.losses.saturating_add(losses);
         self.interruptions += interruptions;
+    }
+
+    /// Like [`Backoff::add`], but a failure is a loss too. The attempt started `gap_ms` after the
+    /// previous one.
+    ///
+    /// Only new processes obey these delays. A start before its delay is therefore that of an older
+    /// replica, and counts only as an interruption.
+    pub(crate) fn add_for_restarts(&mut self, ending: Ending, gap_ms: u64) {
+        let is_early =
+            self.delay_ms().is_some_and(|delay| gap_ms.saturating_add(REPORT_DELAY_MAX_MS) < delay);
+        match ending {
+            Ending::Failure | Ending::Loss if is_early => self.interruptions += 1,
+            Ending::Failure => self.add(Ending::Loss),
+            _ => self.add(ending),
+        }
     }
 }

@@ -295,15 +295,6 @@ impl Schedule {
     }
 }
 
-/// Whether `--once-each` could have chosen this key at that time, in any zone.
-pub fn is_key_of_unit(key: &str, at: u64) -> bool {
-    let key = key.split_once('T').filter(|_| key.ends_with('Z')).map_or(key, |(day, _)| day);
-    let times = [at.saturating_sub(12 * HOUR_MS), at, at.saturating_add(14 * HOUR_MS)];
-    let has_key =
-        |time: Timestamp| ["%F", "%G-W%V", "%Y-%m"].iter().any(|it| time.strftime(it).to_string() == key);
-    times.into_iter().filter_map(instant).any(has_key)
-}
-
 fn since_midnight((hour, minute): (i8, i8)) -> u64 {
     hour as u64 * HOUR_MS + minute as u64 * MINUTE_MS
 }

@@ -26,25 +26,19 @@ pub(crate) enum Ending {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Period {
     pub(crate) start_ms: u64,
-    /// For a running attempt, the current time. For one lost below cluster version 13, its start.
+    /// For a running attempt, the current time. For a lost one whose grant's end is not stored, its start.
     pub(crate) end_ms: u64,
 }
 
 impl Ledger<'_> {
-    /// `earlier` are the occurrence's attempts before this one.
-    pub(crate) fn ending(&self, attempt: &Attempt, earlier: &[&Attempt]) -> Ending {
+    pub(crate) fn ending(&self, attempt: &Attempt) -> Ending {
         match attempt.report.end.map(|end| end.outcome) {
             Some(AttemptOutcome::Succeeded) => Ending::Success,
             _ if self.is_revoked(attempt) => Ending::Revoke,
             Some(AttemptOutcome::Failed | AttemptOutcome::TimedOut) => Ending::Failure,
             _ if self.has_overrun(attempt) => Ending::Overrun,
-            None => Ending::Loss,
-            Some(_) => match self.reason(attempt) {
-                Some("shutdown") => Ending::Shutdown,
-                // Runners of 0.1.3 give no reason. A process shuts down only once.
-                None if earlier.iter().all(|it| it.holder != attempt.holder) => Ending::Shutdown,
-                _ => Ending::Loss,
-            },
+            Some(_) if self.reason(attempt) == Some("shutdown") => Ending::Shutdown,
+            _ => Ending::Loss,
         }
     }
 
@@ -78,9 +72,9 @@ impl Ledger<'_> {
         end.outcome == AttemptOutcome::Terminated && end.ran_ms > held_ms && !Bug::OverrunIsLoss.is_planted()
     }
 
-    /// Whether it is from below cluster version 12, so that a revoke looks like a crash.
-    pub(crate) fn is_from_old_cluster(&self, attempt: &Attempt) -> bool {
-        self.grant_end(attempt) == Some(GrantEnd::Unknown) && !Bug::OldEndIsInterruption.is_planted()
+    /// Whether it was stored before its job had a record, so that a revoke looks like a crash.
+    pub(crate) fn has_unknown_end(&self, attempt: &Attempt) -> bool {
+        self.grant_end(attempt) == Some(GrantEnd::Unknown)
     }
 
     pub(crate) fn reason(&self, attempt: &Attempt) -> Option<&str> {
@@ -91,7 +85,7 @@ impl Ledger<'_> {
         let is_noted =
             self.grant_end(attempt) == Some(GrantEnd::Revoked) && !Bug::RevokeForgotten.is_planted();
         let is_terminated = attempt.report.end.is_none_or(|end| end.outcome == AttemptOutcome::Terminated);
-        // Cluster version 12 notes no revoke.
+        // A stored record may lack the ends of its grants.
         let has_trace = self.state.revoked == Some(attempt.token) || self.reason(attempt) == Some("revoked");
         is_noted || (is_terminated && has_trace)
     }

@@ -49,7 +49,7 @@ mod tests;
 mod verdict;
 
 use api::wire::Span;
-pub use calendar::{Schedule, is_key_of_unit};
+pub use calendar::Schedule;
 pub use plan::{plan, wrong_clock};
 pub use run_now::{RunDecision, RunOrder};
 pub use state::{JobState, Ledger};

@@ -20,7 +20,7 @@ pub(crate) enum Phase {
     Interrupted,
     /// It ended with a failure or an overrun.
     Failed,
-    /// A wait for the job's lease has timed out, or the last attempt is from below cluster version 12.
+    /// A wait for the job's lease has timed out, or it is unknown how the last attempt lost its grant.
     Tried,
     /// An operator has revoked the last attempt, or paused the job after it.
     Stopped,
@@ -50,13 +50,10 @@ pub(crate) struct LastAttempt<'a> {
 }
 
 impl<'a> Progress<'a> {
-    /// `has_asked` is true if it is certain that its runner asked for a verdict.
-    fn add(&mut self, last: LastAttempt<'a>, has_asked: bool) {
+    fn add(&mut self, last: LastAttempt<'a>) {
         let since = |previous: LastAttempt<'_>| last.period.start_ms.saturating_sub(previous.period.start_ms);
-        let gap_ms = self.last.filter(|_| !has_asked).map_or(u64::MAX, since);
-        self.backoff.add(last.ending, gap_ms);
-        self.restart_backoff
-            .add(if last.ending == Ending::Failure { Ending::Loss } else { last.ending }, gap_ms);
+        self.backoff.add(last.ending);
+        self.restart_backoff.add_for_restarts(last.ending, self.last.map_or(u64::MAX, since));
         // The summary has counted the reported failures.
         if last.ending == Ending::Overrun {
             self.failures = self.failures.saturating_add(1);
@@ -91,8 +88,7 @@ impl Ledger<'_> {
         let Some(summary) = self.record.summary(key) else { return Progress::default() };
         let attempts = self.attempts_since(key, attempts_before);
         let failures = summary.failures.saturating_sub(failures_before);
-        let endings =
-            Vec::from_iter(attempts.iter().enumerate().map(|(at, it)| self.ending(it, &attempts[..at])));
+        let endings = Vec::from_iter(attempts.iter().map(|it| self.ending(it)));
         // Other attempts of the job may have displaced the oldest ones.
         let displaced =
             summary.attempts.saturating_sub(attempts_before).saturating_sub(attempts.len() as u32);
@@ -105,9 +101,7 @@ impl Ledger<'_> {
             ..Progress::default()
         };
         for (attempt, ending) in attempts.into_iter().zip(endings) {
-            // Members of 0.1.4 allowed such starts without a delay, and may have given them up.
-            let has_asked = self.details(attempt).is_some_and(|it| it.attempts_max.is_some());
-            progress.add(LastAttempt { attempt, ending, period: self.period(attempt) }, has_asked);
+            progress.add(LastAttempt { attempt, ending, period: self.period(attempt) });
         }
         progress
     }
@@ -130,7 +124,7 @@ impl Ledger<'_> {
         match last.ending {
             Ending::Success => Phase::Succeeded,
             Ending::Revoke => Phase::Stopped,
-            _ if self.is_from_old_cluster(last.attempt) => Phase::Tried,
+            _ if self.has_unknown_end(last.attempt) => Phase::Tried,
             _ if self.state.is_running(last.attempt) => Phase::Running,
             _ if self.was_paused_since(last.period.end_ms) && !Bug::ResumeRetries.is_planted() => {
                 Phase::Stopped

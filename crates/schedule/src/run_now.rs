@@ -3,7 +3,7 @@
 use api::calls::RequestedRun;
 use api::wire::{Code, Occurrence, Problem, Span};
 use lease::job_records::{JobChange, RunRequest};
-use lease::{Name, Quoted, RUN_REQUESTS_SINCE, Reason, Token};
+use lease::{Name, Quoted, Reason, Token};
 
 use crate::Schedule;
 use crate::planted::Bug;
@@ -129,7 +129,7 @@ impl Ledger<'_> {
 
     fn change_for(&self, order: &RunOrder, request: &RunRequest) -> JobChange {
         let RunRequest { occurrence, scheduled_at_ms, by, is_again, .. } = request.clone();
-        if self.state.cluster_version < RUN_REQUESTS_SINCE || Bug::RequestsNotOrdered.is_planted() {
+        if Bug::RequestsNotOrdered.is_planted() {
             return JobChange::Run { occurrence, scheduled_at_ms, by };
         }
         let follows = self.record.request_count;

@@ -15,7 +15,7 @@ pub struct JobState {
     pub job: Arc<Job>,
     /// The token of the current grant of its lease.
     pub(crate) live: Option<Token>,
-    /// The token of the last grant that has ended, if a revoke ended it. Cluster version 12 needs it.
+    /// The token of the last grant that has ended, if a revoke ended it.
     pub(crate) revoked: Option<Token>,
     /// Those of the keys in question whose markers are not free.
     pub(crate) markers: Vec<(String, Marker)>,
@@ -23,7 +23,6 @@ pub struct JobState {
     pub(crate) lacks_room: bool,
     /// The longest cooldown in its namespace.
     pub(crate) cooldown_max_ms: u64,
-    pub(crate) cluster_version: u32,
 }
 
 /// The state of an occurrence's marker.
@@ -57,7 +56,6 @@ impl JobState {
             markers: Vec::new(),
             lacks_room: false,
             cooldown_max_ms: table.settings().release_cooldown_max(&key.namespace).as_millis(),
-            cluster_version: table.settings().cluster_version,
         }
     }
 

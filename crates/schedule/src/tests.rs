@@ -150,13 +150,3 @@ fn weekdays_have_the_same_gaps_in_the_short_cycle() {
         assert_eq!(gap("*").unwrap(), gap("1-12").unwrap(), "{days}");
     }
 }
-
-#[test]
-fn only_a_current_key_can_be_one_of_once_each() {
-    let is_current = |key| is_key_of_unit(key, ms("2027-01-05T03:00"));
-    assert_eq!(
-        ["2027-01-05", "2027-01-04", "2027-W01", "2027-01", "2027-01-05T03:00Z"].map(is_current),
-        [true; 5]
-    );
-    assert_eq!(["2026-12-25", "2026-12", "2027-01-05T03:00", "v2"].map(is_current), [false; 4]);
-}

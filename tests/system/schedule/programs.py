@@ -19,8 +19,6 @@ PROGRAMS: Programs = {
     "go": [f"{ROOT}/target/go/bin/scheduled"],
     "node": ["node", f"{ROOT}/clients/node/build/replica.js"],
 }
-#: These are the examples, with four attempts and 20 s to finish. The others have the defaults.
-PACED = ["go", "rust"]
 
 
 def blocking_programs(folder: Path) -> Programs:

@@ -35,6 +35,13 @@ struct Fleet {
 impl Fleet {
     /// The job was registered three nights ago, and is due now.
     fn new() -> Fleet {
+        let mut fleet = Fleet::empty(lease::CLUSTER_VERSION_KNOWN);
+        fleet.register();
+        fleet.now = ms(TONIGHT);
+        fleet
+    }
+
+    fn empty(cluster_version: u32) -> Fleet {
         let mut fleet = Fleet {
             table: Table::new(0),
             key: Key { namespace: lease::Namespace::parse("n").unwrap(), name: Name::parse("job").unwrap() },
@@ -47,9 +54,7 @@ impl Fleet {
             state: JobState { cooldown_max_ms: 366 * DAY_MS, ..JobState::default() },
         };
         fleet.options.repeat = true;
-        fleet.apply(Command::Initialize { cluster_version: lease::JOB_RECORDS_SINCE });
-        fleet.register();
-        fleet.now = ms(TONIGHT);
+        fleet.apply(Command::Initialize { cluster_version });
         fleet
     }
 
@@ -61,14 +66,6 @@ impl Fleet {
 
     fn change(&mut self, change: JobChange) {
         self.apply(Command::ChangeJob { key: self.key.clone(), at_ms: self.now, change: Box::new(change) });
-    }
-
-    fn upgrade(&mut self) {
-        self.state.cluster_version = lease::RUN_REQUESTS_SINCE;
-        self.apply(Command::Set {
-            version: 0,
-            changes: vec![lease::Change::ClusterVersion(lease::RUN_REQUESTS_SINCE)],
-        });
     }
 
     fn register(&mut self) {
@@ -90,6 +87,12 @@ impl Fleet {
 
     /// Without an outcome, the runner vanishes.
     fn attempt(&mut self, key: &str, outcome: Option<AttemptOutcome>) {
+        let token = self.claim();
+        self.report(token, key, outcome);
+        self.apply(Command::Release { token });
+    }
+
+    fn claim(&mut self) -> lease::Token {
         let token = self.table.next_token();
         self.apply(Command::Claim(lease::Claim {
             key: self.key.clone(),
@@ -99,6 +102,10 @@ impl Fleet {
             ttl: lease::TTL_DEFAULT,
             value: None,
         }));
+        token
+    }
+
+    fn report(&mut self, token: lease::Token, key: &str, outcome: Option<AttemptOutcome>) {
         let end = outcome.map(|outcome| AttemptEnd { outcome, ran_ms: self.ran_ms, exit_code: None });
         let report = lease::Report {
             occurrence: Name::parse(key).unwrap(),
@@ -112,7 +119,6 @@ impl Fleet {
         details.reason.clone_from(&self.reason);
         details.max_time_ms = Some(HOUR_MS);
         self.apply(Command::ReportAttempt { token, report, details });
-        self.apply(Command::Release { token });
     }
 
     fn scheduler(&self) -> GetPlan {

@@ -74,8 +74,6 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn key_watches(&self) -> usize;
     /// As [`Handle::grant_age`].
     fn grant_age(&self, token: Token) -> Option<GrantAge>;
-    /// As [`Handle::was_revoked`].
-    fn was_revoked(&self, token: Token) -> bool;
     /// As [`Handle::waiters`].
     fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize);
     /// As [`Handle::pool_queue`].
@@ -113,10 +111,6 @@ fn naming_the_disk(handle: &Handle, read: Read) -> Read {
 }
 
 impl Backend for Handle {
-    fn was_revoked(&self, token: Token) -> bool {
-        Handle::was_revoked(self, token)
-    }
-
     fn propose(&self, proposal: Proposal) {
         Handle::propose(self, proposal);
     }

@@ -147,10 +147,6 @@ fn reading(table: &Table) -> Reading {
 }
 
 impl Backend for Fake {
-    fn was_revoked(&self, _: Token) -> bool {
-        false
-    }
-
     fn propose(&self, proposal: Proposal) {
         if *lock(&self.reading) == Some(std::thread::current().id()) {
             return lock(&self.inbox).push(proposal);

@@ -206,7 +206,7 @@ pub(super) fn report(
     caller: &Caller,
     report: api::wire::Report,
     attempt: lease::Report,
-    details: Option<AttemptDetails>,
+    details: AttemptDetails,
 ) -> PrepareResult<Draft> {
     // The leader cannot check the holder of an ended grant, so only the instance shows whose it was.
     if report.instance.is_none() && caller.principal.roots().is_some() {
@@ -217,10 +217,7 @@ pub(super) fn report(
     let token = parse::token(report.token)?;
     let marker =
         attempt.is_under_marker().then(|| [&report.name, lease::MARKER_INFIX, &report.occurrence].concat());
-    let command = match details {
-        Some(details) => Command::ReportAttempt { token, report: attempt, details: Box::new(details) },
-        None => Command::Report { token, report: attempt },
-    };
+    let command = Command::ReportAttempt { token, report: attempt, details: Box::new(details) };
     let request =
         LeaseRequest::of(report.namespace, marker.unwrap_or(report.name), LeaseAction::Report(token));
     let draft = Draft::of(&request, report.instance, command, report.deadline_ms)?;

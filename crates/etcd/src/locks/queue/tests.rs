@@ -1,6 +1,6 @@
 use lease::batches::{Batch, Command, Request};
 use lease::keys::{KeyError, PutLease, Txn};
-use lease::{KEYS_SINCE, Namespace, Outcome, Refusal, Table, Time};
+use lease::{CLUSTER_VERSION_KNOWN, Namespace, Outcome, Refusal, Table, Time};
 
 use super::*;
 use crate::call::tests::{OVERLOADED, call, decided};
@@ -11,7 +11,7 @@ struct Queue(Table);
 impl Queue {
     fn new() -> Queue {
         let mut queue = Queue(Table::new(1));
-        queue.apply(Command::Initialize { cluster_version: KEYS_SINCE });
+        queue.apply(Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN });
         queue
     }
 

@@ -5,7 +5,7 @@ use api::wire::Problem;
 use lease::batches::{Batch, Command, Request};
 use lease::job_records::{AttemptDetails, JobChange};
 use lease::{
-    Change, Claim, Holder, Instance, JOB_RECORDS_SINCE, Key, Name, Namespace, Outcome, Reason, Refusal,
+    CLUSTER_VERSION_KNOWN, Change, Claim, Holder, Instance, Key, Name, Namespace, Outcome, Reason, Refusal,
     Report, Seq, Table, Time, Token, Ttl,
 };
 
@@ -27,19 +27,11 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(cluster_version: u32, now: u64) -> Cluster {
+    pub(super) fn new(now: u64) -> Cluster {
         let job = Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse("job").unwrap() };
         let mut cluster = Cluster { table: Table::new(0), job, now, lease_ms: 0, has_changed: false };
-        cluster.apply(Command::Initialize { cluster_version }).unwrap();
+        cluster.apply(Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN }).unwrap();
         cluster
-    }
-
-    pub(super) fn version(&self) -> u32 {
-        self.table.settings().cluster_version
-    }
-
-    pub(super) fn has_records(&self) -> bool {
-        self.version() >= JOB_RECORDS_SINCE
     }
 
     pub(super) fn marker(&self, key: &str) -> Key {
@@ -125,9 +117,6 @@ impl Cluster {
         reason: Option<&str>,
         attempts: Option<u32>,
     ) -> bool {
-        if !self.has_records() {
-            return self.apply(Command::Report { token, report }).is_ok();
-        }
         let mut details = Box::<AttemptDetails>::default();
         details.reported_at_ms = self.now;
         details.reason = reason.map(|it| Reason::parse(it).unwrap());

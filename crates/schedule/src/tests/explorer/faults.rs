@@ -2,7 +2,7 @@
 
 use lease::batches::Command;
 use lease::job_records::JobChange;
-use lease::{CLUSTER_VERSION_KNOWN, Change, NamespaceSettings, RUN_REQUESTS_SINCE, Reason, RevokeWhen};
+use lease::{Change, NamespaceSettings, Reason, RevokeWhen};
 use rand::RngExt as _;
 
 use super::script::{Deployment, Fault, Keys, Replica, TTL_MS};
@@ -83,21 +83,11 @@ impl World {
             Fault::Revoke { is_seen } => self.revoke(is_seen),
             Fault::Requests { count, keys, is_late } => self.request_at_once(count, keys, is_late),
             Fault::Canary { cron, length_ms } => {
-                let replica = Replica { is_cron: false, is_old: false, skew_ms: 0 };
+                let replica = Replica { is_cron: false, skew_ms: 0 };
                 let id = self.start_process(replica, World::prepared(cron, now));
                 self.after(length_ms, Event::Stop(id));
             }
             Fault::FullHistory => self.keep_history(0),
-            Fault::Upgrade if self.cluster.version() < CLUSTER_VERSION_KNOWN => {
-                self.cluster.set(Change::ClusterVersion(CLUSTER_VERSION_KNOWN));
-                // The cluster notices a death only when the grant expires.
-                if let Some(run) =
-                    self.trace.runs.last_mut().filter(|_| self.cluster.is_held(&self.cluster.job))
-                {
-                    run.end_version = CLUSTER_VERSION_KNOWN;
-                }
-            }
-            Fault::Upgrade => {}
         }
     }
 
@@ -144,8 +134,7 @@ impl World {
         old.retain(|id| self.processes.contains_key(id));
         // The first replicas would be the next to take over, so they stay longest.
         let Some(id) = self.running().filter(|id| old.contains(id)).or(old.last().copied()) else { return };
-        let mut replica = self.stop(id, deployment.is_graceful).unwrap();
-        replica.is_old &= !deployment.is_upgrade;
+        let replica = self.stop(id, deployment.is_graceful).unwrap();
         let startup_ms = self.rng.random_range(0..deployment.step_ms);
         self.after(startup_ms, Event::Start(replica));
         self.after(deployment.step_ms, Event::Replace(deployment, old));
@@ -164,7 +153,7 @@ impl World {
     fn pause(&mut self, length_ms: u64) {
         let now = self.cluster.now;
         let page = self.cluster.page();
-        if self.cluster.has_records() && page.job.schedule.is_some() && page.paused_by.is_none() {
+        if page.job.schedule.is_some() && page.paused_by.is_none() {
             self.cluster.change_job(now, JobChange::Pause { by: operator() }).unwrap();
             self.trace.pauses.push((now, u64::MAX));
             self.after(length_ms, Event::Resume);
@@ -206,12 +195,8 @@ impl World {
 
     /// All calls read the job before the first one changes it.
     fn request(&mut self, calls: Vec<(usize, Option<String>)>, again: bool) {
-        let has_ids = self.cluster.version() >= RUN_REQUESTS_SINCE;
-        if !self.cluster.has_records() || (again && !has_ids) {
-            return;
-        }
         let decide = |(caller, key): (usize, Option<String>)| {
-            let id = Reason::parse(&caller.to_string()).ok().filter(|_| has_ids);
+            let id = Reason::parse(&caller.to_string()).ok();
             let order = RunOrder { name: "job".to_owned(), key, by: operator(), id, again };
             Some((caller, self.cluster.decide_run(&order).ok()?))
         };
@@ -224,8 +209,7 @@ impl World {
             if let Some(token) = cooldown.filter(|_| again) {
                 self.cluster.apply(Command::EndCooldown { token }).unwrap();
             }
-            let version = self.cluster.version();
-            self.trace.requests.push(Request { caller, key: reply.key, again, at: reply.at_ms, version });
+            self.trace.requests.push(Request { caller, key: reply.key, again, at: reply.at_ms });
         }
     }
 }

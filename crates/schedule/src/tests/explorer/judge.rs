@@ -70,7 +70,7 @@ pub(super) fn judge(fleet: &Fleet, night: &Night, trace: &Trace, page: &JobRecor
         let is_scheduled = run.key == trace.tonight.key && request.is_none();
         let is_paused = is_in_pause(run.start)
             || (is_scheduled && is_in_pause(run.start.min(trace.tonight.scheduled_at_ms)));
-        forbid(run.has_asked && is_paused, Violation::StartedInPause)?;
+        forbid(is_paused, Violation::StartedInPause)?;
         judge.check_once(run, &trace.runs[..at])?;
         // Without reports, the cluster knows too little. After a success, only that check applies.
         if !earlier.iter().any(|it| it.lacks_report || it.end_by(run.start) == Some(End::Success)) {
@@ -83,48 +83,26 @@ pub(super) fn judge(fleet: &Fleet, night: &Night, trace: &Trace, page: &JobRecor
     judge.check_continuation()?;
     judge.check_page()?;
     let evening = trace.tonight.scheduled_at_ms - 4 * HOUR_MS;
-    trace
-        .requests
-        .iter()
-        .filter(|it| it.at >= evening && it.version >= 13)
-        .try_for_each(|it| judge.check_request(it))
+    trace.requests.iter().filter(|it| it.at >= evening).try_for_each(|it| judge.check_request(it))
 }
 
 impl Judge<'_> {
-    /// Queued runners of 0.1.3 ask nothing, but a sole scheduler is never queued behind another.
-    fn is_paced(&self, run: &Run) -> bool {
-        let is_sole =
-            self.fleet.replicas.len() == 1 && !self.night.has(|it| matches!(it, Fault::Canary { .. }));
-        run.version >= 12 && (run.has_asked || (is_sole && !run.is_cron))
-    }
-
     /// Whether the run of a process that started after the scheduled time has failed.
     fn is_restart(&self, run: &Run) -> bool {
         let is_late = run.process_start
             > self.trace.tonight.scheduled_at_ms + SKEW_MS * u64::from(self.fleet.has_skew());
-        is_late
-            && self.is_paced(run)
-            && !run.is_cron
-            && run.attempts.is_none()
-            && run.key == self.trace.tonight.key
+        is_late && !run.is_cron && run.attempts.is_none() && run.key == self.trace.tonight.key
     }
 
     /// `earlier` are the runs of the same key since its last request.
     fn check_bounds(&self, run: &Run, earlier: &[&Run]) -> Verdict {
         forbid(earlier.len() > 24 + 6 * self.fleet.replicas.len(), Violation::TooManyStarts)?;
-        let Some(previous) = earlier.last().filter(|_| self.is_paced(run)) else { return Ok(()) };
-        let count =
-            |how| earlier.iter().filter(|it| it.end_by(run.start) == Some(how) && it.version >= 12).count();
-        let overruns = earlier
-            .iter()
-            .filter(|it| it.end_by(run.start - 1) == Some(End::Overrun) && it.version >= 13)
-            .count();
+        let Some(previous) = earlier.last() else { return Ok(()) };
+        let count = |how| earlier.iter().filter(|it| it.end_by(run.start) == Some(how)).count();
+        let overruns = earlier.iter().filter(|it| it.end_by(run.start - 1) == Some(End::Overrun)).count();
         forbid(overruns >= 2, Violation::OverrunRepeated)?;
         if !earlier.iter().any(|it| it.ended(End::Overrun)) {
-            let deaths = earlier
-                .iter()
-                .filter(|it| self.is_paced(it) && it.end_by(run.start) == Some(End::Death))
-                .count();
+            let deaths = earlier.iter().filter(|it| it.end_by(run.start) == Some(End::Death)).count();
             let delay = DELAYS_MS.get(deaths).ok_or(Violation::TooManyStarts)?;
             forbid(run.start - previous.start < *delay, Violation::NotPaced)?;
             let restarts = earlier.iter().filter(|it| self.is_restart(it) && it.ended(End::Failure)).count();
@@ -137,7 +115,7 @@ impl Judge<'_> {
             return forbid(previous.end.is_some_and(is_early), Violation::NotPaced);
         }
         let is_extra_run = run.key.len() > self.trace.tonight.key.len();
-        forbid(is_extra_run && run.has_asked && failures > 0, Violation::RequestRunTwice)?;
+        forbid(is_extra_run && failures > 0, Violation::RequestRunTwice)?;
         // After an interruption or a request, a process may get another offer.
         let is_undisturbed =
             failures == earlier.len() && !self.night.has(|it| matches!(it, Fault::Requests { .. }));
@@ -150,14 +128,14 @@ impl Judge<'_> {
     }
 
     fn check_once(&self, run: &Run, all_earlier: &[Run]) -> Verdict {
-        // A request that has expired has freed the marker, so runners of 0.1.3 may pass.
+        // A request that has expired has freed the marker, but must not start a run.
         let is_dropped = |request: &Request| {
             let expiry = request.at + 15 * MINUTE_MS;
             let is_in_the_way = |it: &Run| it.start < expiry && it.end_by(request.at - TTL_MS - 1).is_none();
             // A job remembers only its last nine calls.
             let later_calls =
                 self.trace.requests.iter().filter(|it| (request.at..=run.start).contains(&it.at)).count();
-            run.has_asked && later_calls <= 9 && run.start > expiry && !all_earlier.iter().any(is_in_the_way)
+            later_calls <= 9 && run.start > expiry && !all_earlier.iter().any(is_in_the_way)
         };
         let is_asked_again = |since: u64| {
             let mut repeats = self.trace.requests.iter().filter(|it| it.again && it.key == run.key);
@@ -168,7 +146,7 @@ impl Judge<'_> {
             _ if self.fleet.at_most_once => true,
             // If the marker was lost, a later start by cron looks like a user's repeat.
             Some((end, End::Success)) if !earlier.lacks_report => {
-                end < run.start && run.has_asked && !(run.is_cron && end < run.process_start + SKEW_MS)
+                end < run.start && !(run.is_cron && end < run.process_start + SKEW_MS)
             }
             _ => false,
         };
@@ -179,7 +157,7 @@ impl Judge<'_> {
         let slack_ms = if self.fleet.has_skew() { SKEW_MS } else { 0 };
         let at = self.trace.tonight.scheduled_at_ms;
         if run.is_cron {
-            let Some(catch_up) = self.fleet.catch_up_ms.filter(|_| run.has_asked) else { return Ok(()) };
+            let Some(catch_up) = self.fleet.catch_up_ms else { return Ok(()) };
             let end = earlier.last().map_or(at, |it| it.end.map_or(u64::MAX, |end| end.0.max(at)));
             return forbid(
                 run.process_start.saturating_sub(end) > catch_up + TTL_MS + slack_ms + 1,
@@ -188,13 +166,10 @@ impl Judge<'_> {
         }
         let deadline = at + self.fleet.catch_up_ms.unwrap_or(HOUR_MS) + slack_ms;
         let is_no_crash = |last: &&Run| match last.end_by(run.start) {
-            Some(End::Revoke) => last.version >= 13,
-            end => end == Some(End::Failure) && run.attempts.is_none() && last.end_version >= 12,
+            Some(End::Revoke) => true,
+            end => end == Some(End::Failure) && run.attempts.is_none(),
         };
-        forbid(
-            run.has_asked && run.process_start > deadline && earlier.last().is_some_and(is_no_crash),
-            Violation::TooLate,
-        )?;
+        forbid(run.process_start > deadline && earlier.last().is_some_and(is_no_crash), Violation::TooLate)?;
         let is_late = run.offer > deadline;
         let Some(previous) = earlier.iter().rfind(|it| it.start <= run.offer) else {
             return forbid(is_late, Violation::TooLate);
@@ -204,12 +179,7 @@ impl Judge<'_> {
         let has_outage = self.night.has(|it| matches!(it, Fault::Outage(_)));
         let is_resumed = !(has_outage && how == End::Death)
             && self.trace.pauses.iter().any(|(_, until)| (end + TTL_MS + 1..=run.offer).contains(until));
-        let is_stopped =
-            (how == End::Revoke && previous.version >= 13) || (is_resumed && previous.version >= 12);
-        forbid(
-            is_stopped || (is_late && previous.end_version < 12 && run.offer > end + TTL_MS),
-            Violation::Revived,
-        )?;
+        forbid(how == End::Revoke || is_resumed, Violation::Revived)?;
         let may_be_late = match how {
             End::Failure => run.attempts.is_some(),
             End::Overrun => run.attempts.is_some() || self.fleet.catch_up_ms.is_none(),
@@ -218,13 +188,12 @@ impl Judge<'_> {
         forbid(is_late && !may_be_late, Violation::TooLate)
     }
 
-    /// Whether the night began with all schedulers idle, at a version that has records.
+    /// Whether the night began with all schedulers idle.
     fn starts_calmly(&self) -> bool {
         let evening = self.trace.tonight.scheduled_at_ms - 4 * HOUR_MS;
         let is_over = |end: u64| end < evening - HOUR_MS;
         self.trace.runs[..self.trace.first_run].iter().all(|it| it.end.is_some_and(|end| is_over(end.0)))
             && self.trace.pauses.iter().all(|it| is_over(it.1) || it.0 > evening)
-            && self.trace.version >= 12
     }
 
     fn has_succeeded(&self) -> bool {
@@ -261,7 +230,7 @@ impl Judge<'_> {
             }
             [(_, Fault::Eviction { after_ms, .. })] => {
                 let is_in_time = fleet.catch_up_ms.is_none_or(|it| after_ms + SKEW_MS < it);
-                is_in_time && self.trace.version >= 13 && fleet.replicas.iter().all(|it| it.is_cron)
+                is_in_time && fleet.replicas.iter().all(|it| it.is_cron)
             }
             _ => false,
         };
@@ -293,7 +262,7 @@ impl Judge<'_> {
 
     fn check_page(&self) -> Verdict {
         let trace = self.trace;
-        let is_known = |run: &&Run| !run.lacks_report && run.version >= 12;
+        let is_known = |run: &&Run| !run.lacks_report;
         for time in &trace.late_exits {
             let has_begun = self.tonight.iter().any(|it| is_known(it) && it.start < *time);
             let is_done = self.tonight.iter().any(|it| it.end_by(*time) == Some(End::Success));
@@ -302,12 +271,11 @@ impl Judge<'_> {
         let overdue = self.page.job.schedule.as_ref().map_or(0, |it| it.overdue);
         let is_running = trace.runs.iter().any(|it| it.end.is_none());
         if self.has_succeeded() {
-            let registers =
-                self.fleet.replicas.iter().any(|it| !it.is_old && !it.is_cron) && trace.version >= 12;
+            let registers = self.fleet.replicas.iter().any(|it| !it.is_cron);
             let is_recorded = self.tonight.iter().all(is_known);
             return forbid(overdue > 0 && registers && is_recorded && !is_running, Violation::FalselyOverdue);
         }
-        let is_expected = trace.version >= 12 && (self.last_night_ran() || self.tonight.iter().any(is_known));
+        let is_expected = self.last_night_ran() || self.tonight.iter().any(is_known);
         // Until its first time, a canary's schedule looks like that of a deployment.
         let is_replaced = self.page.job.schedule.as_ref().is_some_and(|it| it.cron == MONTHLY);
         let is_shown =
@@ -318,7 +286,7 @@ impl Judge<'_> {
         let has_options = self.fleet.at_most_once || self.fleet.catch_up_ms.is_some();
         let must_give_up =
             is_hopeless && !has_options && self.fleet.has_only_schedulers() && self.starts_calmly();
-        forbid(must_give_up && trace.version >= 13 && self.page.cause.is_none(), Violation::NoAttention)
+        forbid(must_give_up && self.page.cause.is_none(), Violation::NoAttention)
     }
 
     fn check_request(&self, request: &Request) -> Verdict {
@@ -328,10 +296,7 @@ impl Judge<'_> {
         if since_first.filter(|it| it.caller != request.caller).count() >= 8 {
             return Ok(());
         }
-        forbid(
-            first.version >= 13 && (&first.key, first.at) != (&request.key, request.at),
-            Violation::RequestRunTwice,
-        )?;
+        forbid((&first.key, first.at) != (&request.key, request.at), Violation::RequestRunTwice)?;
         let mut runs = self.trace.runs_of(&request.key);
         let makes_needless =
             |it: &Run| it.ended(End::Success) && (!request.again || it.end_by(request.at - 1).is_none());

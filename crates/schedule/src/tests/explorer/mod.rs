@@ -1,7 +1,7 @@
 //! Explores the rules on random nights, in virtual time, with the real table.
 //!
 //! A seed chooses a fleet, and a job and some faults for each of its nights (`script`). The runners
-//! behave as those of each release do (`runner`), and the faults hit them (`faults`). After each
+//! behave as the clients do (`runner`), and the faults hit them (`faults`). After each
 //! night, the `judge` reads what has really happened (`trace`), and the job's page.
 //!
 //! `EXPLORER_NIGHTS` sets the number of nights, and `PROPTEST_RNG_SEED` chooses them.
@@ -45,11 +45,10 @@ mod slow {
     use crate::planted::{Bug, PLANTED};
 
     /// Each planted bug, and the promise that it breaks.
-    const BUGS: [(Bug, Violation); 25] = [
+    const BUGS: [(Bug, Violation); 23] = [
         (Bug::OverrunIsLoss, Violation::OverrunRepeated),
         (Bug::LossesNotPaced, Violation::NotPaced),
         (Bug::RestartsNotPaced, Violation::TooManyRestarts),
-        (Bug::OldEndIsInterruption, Violation::Revived),
         (Bug::RevokeForgotten, Violation::Revived),
         (Bug::ResumeRetries, Violation::Revived),
         (Bug::RequestIdIgnored, Violation::RequestRunTwice),
@@ -61,7 +60,6 @@ mod slow {
         (Bug::DroppedRequestsHidden, Violation::RequestVanished),
         (Bug::OfferCountsAsTry, Violation::NeverTried),
         (Bug::NoHeadStart, Violation::WorkLost),
-        (Bug::EarlyStartAddsLoss, Violation::WorkLost),
         (Bug::OffersNotPaced, Violation::Spin),
         (Bug::SuccessRepeated, Violation::SuccessRepeated),
         (Bug::DroppedRepeatRuns, Violation::SuccessRepeated),
@@ -85,14 +83,6 @@ mod slow {
             }
         }
         println!("{nights} nights are clean");
-    }
-
-    /// Seeds that have found a fault which the fixed ones miss. Any change of `script` outdates them.
-    #[test]
-    fn seeds_that_once_failed_keep_the_promises() {
-        for seed in [487_330, 787_554] {
-            assert_eq!(explore(seed), None);
-        }
     }
 
     // promise:job-gets-done

@@ -23,7 +23,8 @@ impl World {
         let mut request = GetPlan::default();
         request.repeat = !replica.is_cron;
         request.started_ms = now.strict_add_signed(replica.skew_ms);
-        request.catch_up_ms = self.fleet.catch_up_ms.filter(|_| !replica.is_old || request.repeat);
+        request.catch_up_ms = self.fleet.catch_up_ms;
+        request.attempts = self.fleet.attempts;
         request.retry_after_ms = Some(self.fleet.retry_after_ms);
         let id = self.next_number();
         let process = Process {
@@ -37,11 +38,6 @@ impl World {
         };
         self.processes.insert(id, process);
         id
-    }
-
-    /// Whether it uses the calls of 0.1.4, which need cluster version 12.
-    fn asks(&self, id: usize) -> bool {
-        !self.processes[&id].replica.is_old && self.cluster.has_records()
     }
 
     fn process(&mut self, id: usize) -> &mut Process {
@@ -86,16 +82,14 @@ impl World {
 
     fn poll(&mut self, id: usize) {
         let now = self.cluster.now;
-        let asks = self.asks(id);
         let process = self.processes.get_mut(&id).unwrap();
-        process.request.attempts = self.fleet.attempts.filter(|_| asks);
         process.request.now_ms = process.clock(now);
         if !process.schedule.is_prepared_for(now) {
             process.schedule = World::prepared(process.schedule.cron(), now);
         }
         let plan = self.cluster.plan(&process.schedule, &process.request).unwrap();
         process.request.after_ms = Some(plan.step.after_ms);
-        if plan.register && asks {
+        if plan.register {
             let change =
                 JobChange::Register { schedule: process.schedule.text().clone(), is_respelled: false };
             self.cluster.change_job(process.request.now_ms, change).unwrap();
@@ -151,11 +145,10 @@ impl World {
 
     fn ask_to_start(&mut self, id: usize, offer: Offer, marker: Token, token: Token) {
         let process = &self.processes[&id];
-        let verdict =
-            self.asks(id).then(|| self.cluster.may_start(&process.schedule, &process.request, &offer.key));
-        let Some(verdict) = verdict.filter(|it| it.verdict != "start") else {
+        let verdict = self.cluster.may_start(&process.schedule, &process.request, &offer.key);
+        if verdict.verdict == "start" {
             return self.start(id, offer, marker, token);
-        };
+        }
         let is_cron = process.replica.is_cron;
         self.cluster.release(marker, 0);
         self.cluster.release(token, 0);
@@ -192,14 +185,11 @@ impl World {
             process_start: process.start,
             is_cron: process.replica.is_cron,
             is_canary,
-            has_asked: self.asks(id),
             attempts: process.request.attempts,
             offer: offer.time,
             start: now,
-            version: self.cluster.version(),
             lacks_report: !is_reported,
             end: None,
-            end_version: 0,
         });
         let is_blocked = work == Work::Blocks;
         if is_blocked {
@@ -223,9 +213,7 @@ impl World {
 
     /// Records the end of a run in the trace.
     pub(super) fn note_end(&mut self, attempt: &Attempt, end: End) {
-        let run = &mut self.trace.runs[attempt.run];
-        run.end = Some((self.cluster.now, end));
-        run.end_version = self.cluster.version();
+        self.trace.runs[attempt.run].end = Some((self.cluster.now, end));
     }
 
     fn conclude(&mut self, id: usize, attempt: Attempt, end: End) {
@@ -292,6 +280,6 @@ impl World {
             end,
             schedule: Some(Box::new(process.schedule.text().clone())),
         };
-        self.cluster.report(token, report, reason.filter(|_| self.asks(id)), process.request.attempts)
+        self.cluster.report(token, report, reason, process.request.attempts)
     }
 }

@@ -25,15 +25,12 @@ pub(super) struct Fleet {
     pub(super) at_most_once: bool,
     /// How long a supervisor takes to replace a process.
     pub(super) restart_ms: u64,
-    pub(super) first_version: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Replica {
     /// Otherwise it is a scheduler.
     pub(super) is_cron: bool,
-    /// Release 0.1.3 neither registers, nor asks whether it may start, nor gives reasons.
-    pub(super) is_old: bool,
     pub(super) skew_ms: i64,
 }
 
@@ -88,7 +85,6 @@ pub(super) enum Fault {
     },
     /// The namespace keeps no ends of grants for the rest of the night.
     FullHistory,
-    Upgrade,
 }
 
 /// Replaces the schedulers in turn. Each step stops the scheduler that runs the job, if it is old.
@@ -96,8 +92,6 @@ pub(super) enum Fault {
 pub(super) struct Deployment {
     pub(super) is_graceful: bool,
     pub(super) step_ms: u64,
-    /// Whether it replaces release 0.1.3.
-    pub(super) is_upgrade: bool,
 }
 
 /// What requests ask for.
@@ -122,11 +116,9 @@ impl Fleet {
     pub(super) fn random(rng: &mut SmallRng) -> Fleet {
         let count = pick(rng, &[1, 1, 1, 2, 2, 3, 5, 12, 12]);
         let share_of_cron = pick(rng, &[0.0, 0.0, 0.0, 0.0, 0.5, 1.0]);
-        let share_of_old = pick(rng, &[0.0, 0.0, 0.0, 0.5, 1.0]);
         let skew_max_ms = pick(rng, &[0, 0, 0, 0, SKEW_MS as i64]);
         let replica = |_| Replica {
             is_cron: rng.random_bool(share_of_cron),
-            is_old: rng.random_bool(share_of_old),
             skew_ms: rng.random_range(-skew_max_ms..=skew_max_ms),
         };
         let replicas = (0..count).map(replica).collect();
@@ -138,7 +130,6 @@ impl Fleet {
             catch_up_ms: pick(rng, &[None, None, None, Some(10 * MINUTE_MS), Some(3 * HOUR_MS)]),
             at_most_once: attempts.is_none() && rng.random_bool(0.15),
             restart_ms: pick(rng, &[1_000, 5_000, 20_000]),
-            first_version: pick(rng, &[11, 12, 13, 13, 13, 13, 13, 13]),
         }
     }
 
@@ -205,7 +196,6 @@ impl Deployment {
         Deployment {
             is_graceful: rng.random_bool(0.5),
             step_ms: pick(rng, &[2_000, 20_000, MINUTE_MS, 3 * MINUTE_MS, 10 * MINUTE_MS]),
-            is_upgrade: rng.random_bool(0.5),
         }
     }
 }
@@ -232,7 +222,6 @@ impl Fault {
             },
             14 => Fault::Canary { cron: pick(rng, &["0 * * * *", "30 * * * *", MONTHLY]), length_ms },
             15 => Fault::FullHistory,
-            _ if fleet.first_version < 13 => Fault::Upgrade,
             _ => Fault::Crash,
         }
     }

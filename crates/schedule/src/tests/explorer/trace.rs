@@ -9,8 +9,6 @@ use api::wire::Occurrence;
 pub(super) struct Trace {
     /// The night's occurrence.
     pub(super) tonight: Occurrence,
-    /// The cluster version at the night's start.
-    pub(super) version: u32,
     /// In the order of their starts.
     pub(super) runs: Vec<Run>,
     /// The position of the night's first run.
@@ -35,20 +33,15 @@ pub(super) struct Run {
     pub(super) process_start: u64,
     pub(super) is_cron: bool,
     pub(super) is_canary: bool,
-    /// Whether its runner asked for a verdict.
-    pub(super) has_asked: bool,
     /// The runner's limit on attempts.
     pub(super) attempts: Option<u32>,
     /// When its runner got the occurrence, and began to wait for the leases.
     pub(super) offer: u64,
     pub(super) start: u64,
-    pub(super) version: u32,
     /// Whether the table has refused one of its reports, or the network has lost one.
     pub(super) lacks_report: bool,
     /// `None` while it runs.
     pub(super) end: Option<(u64, End)>,
-    /// The cluster version at its end.
-    pub(super) end_version: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +63,6 @@ pub(super) struct Request {
     pub(super) key: String,
     pub(super) again: bool,
     pub(super) at: u64,
-    pub(super) version: u32,
 }
 
 impl Run {
@@ -98,15 +90,12 @@ impl Trace {
 impl fmt::Display for Trace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let time = |ms: u64| (ms as f64 - self.tonight.scheduled_at_ms as f64) / 1e3;
-        writeln!(f, "{} at version {}", self.tonight.key, self.version)?;
+        writeln!(f, "{}", self.tonight.key)?;
         for run in self.runs.iter().skip(self.first_run.saturating_sub(2)).take(40) {
-            let Run { key, process, is_cron, has_asked, lacks_report, .. } = run;
+            let Run { key, process, is_cron, lacks_report, .. } = run;
             let times = [run.process_start, run.offer, run.start].map(time);
             let end = run.end.map(|(at, how)| (time(at), how));
-            writeln!(
-                f,
-                "{key} by {process} {times:?} {end:?} cron={is_cron} asked={has_asked} unreported={lacks_report}"
-            )?;
+            writeln!(f, "{key} by {process} {times:?} {end:?} cron={is_cron} unreported={lacks_report}")?;
         }
         for request in &self.requests {
             writeln!(f, "request {} of {} at {}", request.caller, request.key, time(request.at))?;

@@ -124,7 +124,7 @@ impl World {
         let now = ms("2027-01-05T03:00") - EVENING_MS;
         let mut world = World {
             rng,
-            cluster: Cluster::new(fleet.first_version, now),
+            cluster: Cluster::new(now),
             fleet,
             night: Night { work: Work::Succeeds, length_ms: 0, faults: Vec::new() },
             trace: Trace::default(),
@@ -194,7 +194,6 @@ impl World {
         self.keep_history(lease::HISTORY_MAX);
         self.night = night;
         self.trace.tonight = tonight;
-        self.trace.version = self.cluster.version();
         self.trace.first_run = self.trace.runs.len();
         self.trace.late_exits.clear();
         self.trace.refusals.clear();

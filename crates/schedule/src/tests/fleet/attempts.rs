@@ -61,8 +61,48 @@ fn four_shutdowns_count_as_one_loss() {
 }
 
 #[test]
-fn only_a_holders_first_termination_without_a_reason_is_a_shutdown() {
-    assert_eq!(Fleet::new().run(1, 4 * HOUR_MS, Some(Terminated)).len(), 7);
+fn termination_without_a_reason_is_a_loss() {
+    assert_eq!(Fleet::new().run(1, 4 * HOUR_MS, Some(Terminated)).len(), 6);
+}
+
+#[test]
+fn new_process_gets_a_try_after_twelve_replicas_have_failed() {
+    let mut fleet = Fleet::new();
+    assert_eq!(fleet.run(12, MINUTE_MS, Some(Failed)).len(), 12);
+    assert_eq!(fleet.run(1, 30 * MINUTE_MS, Some(Succeeded)).len(), 1);
+}
+
+#[test]
+fn stored_attempt_without_a_record_is_not_revived() {
+    let mut fleet = Fleet::empty(lease::JOB_RECORDS_SINCE - 1);
+    fleet.now = ms(TONIGHT);
+    let token = fleet.claim();
+    let report = lease::Report {
+        occurrence: Name::parse(TONIGHT).unwrap(),
+        started_at_ms: fleet.now,
+        end: None,
+        schedule: Some(Box::new(fleet.schedule.text().clone())),
+    };
+    fleet.apply(Command::Report { token, report });
+    fleet.apply(Command::Release { token });
+    let changes = vec![lease::Change::ClusterVersion(lease::CLUSTER_VERSION_KNOWN)];
+    fleet.apply(Command::Set { version: 0, changes });
+    fleet.now += 2 * HOUR_MS;
+    assert!(fleet.run(1, HOUR_MS, Some(Succeeded)).is_empty());
+}
+
+#[test]
+fn cron_start_before_a_late_report_of_success_is_no_repeat() {
+    let mut fleet = Fleet::new();
+    let frozen = fleet.table.next_token();
+    fleet.attempt(TONIGHT, None);
+    fleet.attempt(TONIGHT, Some(Failed));
+    fleet.now += MINUTE_MS;
+    fleet.options.repeat = false;
+    let cron = fleet.scheduler();
+    fleet.now += MINUTE_MS;
+    fleet.report(frozen, TONIGHT, Some(Succeeded));
+    assert_eq!(may_start(&fleet.schedule, &cron, &fleet.state.at(fleet.now), TONIGHT).verdict, "too_late");
 }
 
 #[test]
@@ -77,7 +117,7 @@ fn job_without_a_record_is_offered_once_with_a_warning() {
 }
 
 #[test]
-fn crashes_that_an_earlier_release_gave_up_stay_given_up() {
+fn stored_crashes_without_delays_stay_given_up() {
     let mut fleet = Fleet::new();
     fleet.options.attempts = Some(4);
     for _ in 0..10 {

@@ -57,7 +57,6 @@ fn short_cooldown_leaves_a_request_its_attempts() {
 #[test]
 fn late_report_of_an_overrun_revives_no_request() {
     let mut fleet = Fleet::new();
-    fleet.upgrade();
     fleet.request(None).unwrap();
     fleet.ran_ms = 9 * HOUR_MS;
     fleet.now += fleet.ran_ms;
@@ -72,7 +71,6 @@ fn late_report_of_an_overrun_revives_no_request() {
 #[test]
 fn call_that_has_joined_a_request_finds_it_after_its_run() {
     let mut fleet = Fleet::new();
-    fleet.upgrade();
     fleet.attempt(TONIGHT, Some(Succeeded));
     let call = |fleet: &mut Fleet, id| {
         fleet.now += 1_000;
@@ -116,7 +114,6 @@ fn request_needs_an_open_key_and_expires() {
 #[test]
 fn repeat_of_again_frees_only_the_marker_of_an_earlier_attempt() {
     let mut fleet = Fleet::new();
-    fleet.upgrade();
     let [old_marker, _] = [0, 1].map(|_| {
         let token = fleet.table.next_token();
         fleet.attempt(TONIGHT, None);

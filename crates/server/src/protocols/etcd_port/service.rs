@@ -1,11 +1,10 @@
 //! Implements [`etcd::Service`] with the member's credentials, rights and replica.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::request::Parts;
 use etcd::{AccessError, Contact, Member, Right, Write};
-use lease::{DEADLINE_DEFAULT, Holder, KEYS_SINCE, Namespace, Quoted, RETRY_AFTER_MIN, Table};
+use lease::{Holder, Namespace, Quoted, RETRY_AFTER_MIN};
 use replica::shares::Account;
 use replica::{Answer, Handle, Unavailable};
 use tokio::sync::oneshot;
@@ -31,8 +30,6 @@ pub(super) struct EtcdService {
     handle: Handle,
     notices: HealthNotices,
     urls: ClientUrls,
-    /// Whether the cluster version has been seen to allow keys.
-    has_keys: AtomicBool,
 }
 
 /// An authenticated client of the etcd port.
@@ -78,29 +75,7 @@ impl EtcdService {
         notices: HealthNotices,
         urls: ClientUrls,
     ) -> EtcdService {
-        EtcdService { service, monitor, handle, notices, urls, has_keys: AtomicBool::new(false) }
-    }
-
-    /// Checks the cluster version. This member may lag behind an upgrade, so it refuses only after a
-    /// read barrier.
-    async fn check_version(&self) -> Result<(), AccessError> {
-        if self.has_keys.load(Ordering::Relaxed) {
-            return Ok(());
-        }
-        let version = |table: &Table, _| table.settings().cluster_version;
-        let mut current = self.handle.peek(version);
-        if current < KEYS_SINCE {
-            let read = self.handle.ask_table(false, DEADLINE_DEFAULT, version);
-            current = read.await.map_err(AccessError::Unavailable)?;
-        }
-        if current < KEYS_SINCE {
-            return Err(AccessError::NeedsUpgrade(format!(
-                "etcd's API needs cluster version {KEYS_SINCE}, and this cluster has version {current}. \
-                 Nothing was done; upgrade all members, then run `tenure members upgrade`"
-            )));
-        }
-        self.has_keys.store(true, Ordering::Relaxed);
-        Ok(())
+        EtcdService { service, monitor, handle, notices, urls }
     }
 }
 
@@ -137,7 +112,6 @@ impl etcd::Service for EtcdService {
         if let Some(permit) = request.extensions.get::<Arc<Permit>>() {
             permit.assign(&caller).map_err(|_| OVERLOADED)?;
         }
-        self.check_version().await?;
         EtcdCaller::new(caller).ok_or(AccessError::Denied)
     }
 

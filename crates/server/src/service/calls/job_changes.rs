@@ -3,8 +3,8 @@
 use api::calls::{PauseJob, RegisterJob, Reply, ReportAttempt};
 use api::wire::{Problem, Report};
 use lease::job_records::{AttemptDetails, JobChange};
-use lease::{JOB_RECORDS_SINCE, Key, ScheduleText};
-use schedule::{Schedule, cluster_time, is_key_of_unit};
+use lease::{Key, ScheduleText};
+use schedule::{Schedule, cluster_time};
 use tokio::sync::oneshot;
 
 use crate::identity::{AuditOutcome, CallPermit, Caller, Operation, Scope};
@@ -13,20 +13,9 @@ use crate::service::prepare::{self, Draft, PrepareResult};
 use crate::service::{Service, parse, unanswered};
 
 impl Service {
-    /// Prepares a report without details, as runners before cluster version 12 send it.
+    /// Prepares a report without details.
     pub(in crate::service) fn prepare_report(&self, caller: &Caller, report: Report) -> PrepareResult<Draft> {
-        if self.cluster_version() < JOB_RECORDS_SINCE {
-            let parsed = parse::report(&report)?;
-            return prepare::report(caller, report, parsed, None);
-        }
         let mut call = ReportAttempt::default();
-        call.once_each = is_key_of_unit(&report.occurrence, report.started_at_ms);
-        // Without this reason, the run would look interrupted, and start again.
-        if report.outcome.as_deref() == Some("terminated")
-            && self.backend.was_revoked(lease::Token::from_u64(report.token))
-        {
-            call.reason = Some("revoked".to_owned());
-        }
         *call.report = report;
         self.prepare_attempt(caller, call)
     }
@@ -47,7 +36,7 @@ impl Service {
         details.attempts_max = parse::attempts(call.attempts)?;
         details.is_once_each = call.once_each;
         details.is_respelled = parsed.schedule.as_ref().is_some_and(|it| self.is_respelled(&key, it));
-        prepare::report(caller, report, parsed, Some(details))
+        prepare::report(caller, report, parsed, details)
     }
 
     pub(in crate::service) fn prepare_registration(
@@ -82,7 +71,7 @@ impl Service {
         let permit = self.permit(caller, operation, scope)?;
         let result = async {
             let key = parse::key(&call.namespace, &call.name)?;
-            self.read_barrier_at(JOB_RECORDS_SINCE).await?;
+            self.barrier().await?;
             let state = self.job_state(&key, None);
             let ledger = state.at(wall_millis());
             if ledger.record.paused().is_none() {

@@ -2,14 +2,13 @@
 
 use api::calls::{JobRecordPage, JobRecordView, Reply};
 use api::wire::{Code, JobPage, ListJobs, NAMESPACE_DEFAULT, Problem};
-use lease::{JOB_ATTEMPTS_MAX, JOBS_SINCE, Job, Jobs, Key, Table};
+use lease::{JOB_ATTEMPTS_MAX, Job, Jobs, Key, Table};
 use schedule::JobState;
 
 use super::reads::LINEARIZABLE;
 use crate::identity::Caller;
 use crate::os::clock::wall_millis;
 use crate::service::replies::page;
-use crate::service::replies::refusals::version_too_low;
 use crate::service::search::Found;
 use crate::service::{CallResult, Responder, Service, parse, rights};
 
@@ -24,7 +23,7 @@ const RECORD_WEIGHT: usize = 5;
 /// Which of the two lists a caller wants.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::service) enum Listing {
-    /// Released programs expect that each job has an attempt, so this omits the other jobs.
+    /// Only the jobs that have an attempt.
     Attempts,
     Records,
 }
@@ -76,14 +75,10 @@ impl Service {
             LINEARIZABLE,
             responder,
             move |table| {
-                let version = table.settings().cluster_version;
                 let jobs = look(table);
                 let is_short =
                     jobs.len() <= 1 && jobs.iter().all(|(it, _)| it.job.record().registration.is_none());
-                let reply = move || match version {
-                    JOBS_SINCE.. => listing.reply(page_of(&jobs, limit, attempts, poll_ms)),
-                    _ => Reply::Error(version_too_low(JOBS_SINCE, version)),
-                };
+                let reply = move || listing.reply(page_of(&jobs, limit, attempts, poll_ms));
                 // Copying thousands of attempts, or searching a calendar, would hold the table's lock for too long.
                 if is_short { Found::Now(reply()) } else { Found::Later(Box::new(reply)) }
             },

@@ -3,7 +3,7 @@
 use api::calls::{Reply, RequestedRun, RunJob};
 use api::wire::{Code, Problem, Revoke};
 use lease::job_records::JobChange;
-use lease::{JOB_RECORDS_SINCE, Key, MARKER_INFIX, REQUEST_ID_BYTES_MAX, RUN_REQUESTS_SINCE, Reason, Token};
+use lease::{Key, MARKER_INFIX, REQUEST_ID_BYTES_MAX, Reason, Token};
 use schedule::{RunDecision, RunOrder, Schedule};
 
 use super::job_changes::audited;
@@ -74,8 +74,7 @@ impl Service {
     }
 
     async fn decide_run(&self, job: &Key, order: &RunOrder) -> Result<RunDecision, Problem> {
-        let is_new_call = order.again || order.id.is_some();
-        self.read_barrier_at(if is_new_call { RUN_REQUESTS_SINCE } else { JOB_RECORDS_SINCE }).await?;
+        self.barrier().await?;
         self.job_state(job, order.key.as_deref()).at(wall_millis()).decide_run(order, self.poll_ms())
     }
 

@@ -5,14 +5,13 @@ use std::time::Instant;
 use api::calls::{GetPlan, Plan, StartVerdict};
 use api::wire::{Code, Problem};
 use futures_util::future::join_all;
-use lease::{Key, SCHEDULES_SINCE};
+use lease::Key;
 use replica::shares::Resource;
 use schedule::{JobState, SKEW_MAX_MS, Schedule, cluster_time, may_start, plan, wrong_clock};
 
 use crate::identity::{CallPermit, Caller, Operation, Scope};
 use crate::os::clock::wall_millis;
 use crate::service::peer_query::{PeerQuery, admit};
-use crate::service::replies::refusals::version_too_low;
 use crate::service::{Service, parse, rights};
 
 impl Service {
@@ -32,7 +31,7 @@ impl Service {
         let schedule = schedule.inspect_err(|problem| caller.record_refused_schedule(&key, problem))?;
         let began = Instant::now();
         if !self.is_current_for(&key, &schedule, &request) {
-            self.read_barrier_at(SCHEDULES_SINCE).await?;
+            self.barrier().await?;
             self.polls.record_round(began);
         }
         if !self.has_clock_near(request.now_ms).await? {
@@ -65,7 +64,7 @@ impl Service {
                 .in_field("key"));
         };
         let schedule = self.calendars.get(&request.cron, &request.zone, wall_millis()).await?;
-        self.read_barrier_at(SCHEDULES_SINCE).await?;
+        self.barrier().await?;
         let clock_ms = cluster_time(parse::wall_time("now_ms", request.now_ms)?, wall_millis());
         let state = self.job_state(&key, None);
         Ok(may_start(&schedule, &request, &state.at(clock_ms), occurrence))
@@ -90,13 +89,6 @@ impl Service {
         })?;
         parse::attempts(request.attempts)?;
         Ok((key, permit))
-    }
-
-    /// Waits until this member's table is current, and checks its cluster version.
-    pub(super) async fn read_barrier_at(&self, needed: u32) -> Result<(), Problem> {
-        self.barrier().await?;
-        let version = self.cluster_version();
-        if version < needed { Err(version_too_low(needed, version)) } else { Ok(()) }
     }
 
     /// Reads a job from this member's table, with the markers of `occurrence` and of its request.
