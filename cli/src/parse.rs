@@ -13,7 +13,7 @@ use api::rules::{
 use clap::builder::{OsStringValueParser, RangedU64ValueParser, TypedValueParser};
 use input::duration::GoDuration;
 use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
-use tenure_client::{Endpoint, Period, TimeUnit};
+use tenure_client::Endpoint;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -198,23 +198,6 @@ pub(crate) fn script() -> impl TypedValueParser<Value = String> {
 /// The cooldown after a release: 0 to 366 days.
 pub(crate) fn release_cooldown() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::ZERO, Duration::from_nanos(RELEASE_COOLDOWN_MAX.as_nanos()))
-}
-
-/// The period of a job: 1 s to 366 days.
-pub(crate) fn period() -> impl TypedValueParser<Value = Period> {
-    let (min, max) = (Duration::from_secs(1), Duration::from_nanos(RELEASE_COOLDOWN_MAX.as_nanos()));
-    text(move |value| {
-        let length = duration(value, "bad_duration", min, max, "")?;
-        Period::new(length).map_err(|error| bad("bad_duration", error.to_string()))
-    })
-}
-
-/// The unit of a schedule: a word, or a duration that divides a day.
-pub(crate) fn time_unit() -> impl TypedValueParser<Value = TimeUnit> {
-    text(|value| {
-        let forms = "use day, week, month, or whole seconds that divide 24h, such as 15m or 1h";
-        value.parse().map_err(|_| bad("bad_duration", format!("it is not the unit of a schedule; {forms}")))
-    })
 }
 
 /// How long an occurrence counts as done: 1 s to 366 days.

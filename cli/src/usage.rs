@@ -125,6 +125,7 @@ fn hint(arg: &str, args: &[OsString]) -> Option<String> {
         (_, "--access-file") => {
             Some("unknown flag --access-file; name the file in TENURE_ACCESS_FILE".to_owned())
         }
+        ("run", flag @ ("--once-each" | "--once-per")) => Some(removed_job_flag(flag, args)),
         ("revoke" | "pin", "--reason") => {
             Some("unknown flag --reason; give the reason with --why".to_owned())
         }
@@ -138,6 +139,26 @@ fn hint(arg: &str, args: &[OsString]) -> Option<String> {
         )),
         _ => None,
     }
+}
+
+/// Names the replacements of `--once-each` and `--once-per`.
+fn removed_job_flag(flag: &str, args: &[OsString]) -> String {
+    let unit = occurrences("--once-each", true, args).pop().map(|(_, unit)| unit.to_ascii_lowercase());
+    // These keys name the markers of `--once-each`, so a finished occurrence stays done.
+    let key = match unit.as_ref().and_then(|unit| unit.to_str()) {
+        Some("minute" | "1m") => r#""$(date -u +%FT%RZ)" --remember 1h"#,
+        Some("hour" | "1h") => r#""$(date -u +%FT%H:00Z)" --remember 10h"#,
+        Some("24h") => r#""$(date -u +%FT00:00Z)""#,
+        Some("day") => r#""$(date +%F)""#,
+        Some("week") => r#""$(date +%G-W%V)""#,
+        // The default of 30 days is shorter than some months.
+        Some("month") => r#""$(date +%Y-%m)" --remember 32d"#,
+        _ => r#"KEY, with a key such as "$(date +%F)" for once a day"#,
+    };
+    format!(
+        "{flag} was removed, and the command was not run. For a schedule, use --cron EXPRESSION --zone ZONE. \
+         Otherwise use --once-for {key}. In a crontab, put a backslash before each %"
+    )
 }
 
 /// Explains a `tenure run` without `--`, where clap takes the command for further lease names.

@@ -2,13 +2,10 @@
 
 use support::{done, tenure};
 
-const OLDER_FLAGS: [&str; 2] = ["--once-each", "--once-per"];
-
 fn assert_teaches(screen: &str) {
     for text in ["A lock", "A leader", "run --standby", "A job", "run --cron"] {
         assert!(screen.contains(text), "{text} is missing: {screen}");
     }
-    assert!(!OLDER_FLAGS.iter().any(|flag| screen.contains(flag)), "{screen}");
 }
 
 #[test]
@@ -36,15 +33,9 @@ fn summary_of_run_has_real_flags_and_defaults() {
 }
 
 #[test]
-fn older_flags_come_last_and_name_their_successor() {
+fn flags_of_run_are_grouped() {
     let help = done(tenure(&["run", "--help"]));
-    let (taught, older) = help.split_once("\nOlder job options:\n").expect(&help);
     for heading in ["Locks:", "Leaders:", "Jobs:", "Connection:"] {
-        assert!(taught.lines().any(|line| line == heading), "{heading} is missing: {help}");
-    }
-    for flag in OLDER_FLAGS {
-        assert!(!taught.contains(flag), "{flag}: {taught}");
-        let (_, description) = older.split_once(flag).expect(older);
-        assert!(description.lines().nth(1).unwrap().contains("Use --cron instead"), "{older}");
+        assert!(help.lines().any(|line| line == heading), "{heading} is missing: {help}");
     }
 }

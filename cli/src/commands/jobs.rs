@@ -30,8 +30,7 @@ const FORGETS_MAX: usize = 256;
 
 /// Show what scheduled jobs ran. Check, run or pause one.
 ///
-/// Jobs are the runs with --cron, --once-for or the older --once-each, and their equivalents in the
-/// libraries.
+/// Jobs are the runs with --cron or --once-for, and their equivalents in the libraries.
 ///
 /// Without a name, each job has a row for its last attempt. Columns: NAMESPACE (only with
 /// --all-namespaces); NAME; OCCURRENCE; STATE; HOLDER; STARTED; RAN FOR; LAST SUCCESS (its end).

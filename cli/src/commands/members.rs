@@ -121,8 +121,7 @@ enum Command {
     /// Raise the cluster version, to enable the features of this release. This cannot be undone.
     ///
     /// First install this release on every member; all members must be running. Afterwards, earlier
-    /// releases can no longer run the cluster. Version 3 adds `run --once-per`, pools, claims of
-    /// several leases, and `extend --value`. A new cluster needs no upgrade.
+    /// releases can no longer run the cluster. A new cluster needs no upgrade.
     Upgrade {
         /// Do not ask for confirmation. The command asks only on a terminal.
         #[arg(long)]

@@ -102,8 +102,8 @@ fn assert_locks_work(cluster: &Cluster, programs: [&str; 2], phase: &str) {
             let jobs = [
                 (format!("{name}/pool --slots 2"), "ran\n"),
                 (format!("{name}/a {name}/b"), "ran\n"),
-                (format!("{name}/job --once-per 1h"), "ran\n"),
-                (format!("{name}/job --once-per 1h"), ""),
+                (format!("{name}/job --once-for v1"), "ran\n"),
+                (format!("{name}/job --once-for v1"), ""),
             ];
             for (job, expected) in jobs {
                 let line = format!("run {job} --ttl 1m --patience 60s --endpoints {endpoint} -- echo ran");
@@ -180,7 +180,7 @@ fn has_reason(cluster: &Cluster, code: &str) -> bool {
 }
 
 fn run_once(cluster: &Cluster) -> (Option<i32>, String, String) {
-    run(cluster, &["run", "--once-per", "1h", "job"], &["--", "echo", "ran"])
+    run(cluster, &["run", "--once-for", "v1", "job"], &["--", "echo", "ran"])
 }
 
 /// Runs a command at member 1. Returns its exit code, stdout and stderr.

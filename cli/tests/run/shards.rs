@@ -157,7 +157,7 @@ fn revoke_ends_only_its_own_shard() {
 fn mistakes_fail_at_once() {
     let node = Server::start();
     let flags = "--slots=2 --standby --timeout=1s --conflict-exit-code=3 --reuse --value=v --max-time=1s \
-                 --health=true --wait-for-children=1s --once-for=key --once-per=1h";
+                 --health=true --wait-for-children=1s --once-for=key";
     for flag in flags.split_whitespace() {
         let stderr = node.fails(&["run", "--shards=2", flag, "job", "--", "true"], 2);
         let name = flag.split('=').next().unwrap();

@@ -64,9 +64,10 @@ pub(crate) fn millis(length: Duration) -> u64 {
     u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The wall clock in Unix milliseconds. It chooses and dates occurrences; no deadline depends on it.
+/// The wall clock in Unix milliseconds. It chooses and dates occurrences.
+#[allow(clippy::disallowed_types, reason = "no deadline depends on it")]
 pub(crate) fn wall_ms() -> u64 {
-    chrono::Utc::now().timestamp_millis().try_into().unwrap_or_default()
+    millis(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
 }
 
 /// A source of holder time.

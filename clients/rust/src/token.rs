@@ -89,7 +89,7 @@ impl Bearer {
     /// The warning about a JWT that cannot be replaced. Only for the `tenure` command.
     #[doc(hidden)]
     pub fn expiry_warning(&self) -> Option<String> {
-        let now = u64::try_from(chrono::Utc::now().timestamp()).unwrap_or_default();
+        let now = crate::clock::wall_ms() / 1_000;
         let expiry = match self.final_expiry()?.checked_sub(now) {
             Some(left) => format!("expires in {}", api::wire::Span(left.saturating_mul(1_000))),
             None => "has expired".to_owned(),

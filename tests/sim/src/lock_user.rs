@@ -12,10 +12,9 @@ use api::calls::Call;
 use api::wire;
 use tenure_client::machine::steps::{Input, Request, Response};
 use tenure_client::machine::{Instance, OpId};
-use tenure_client::{Error, Instant, Period};
+use tenure_client::{Error, Instant};
 
 use crate::caller::{Caller, QueueUse};
-use crate::front_end::parsed;
 use crate::rng::Rng;
 use crate::workload::{JOB, NAMES, PERIOD, PLAIN, POOL, SLOTS};
 
@@ -175,7 +174,7 @@ impl LockUser {
             return call;
         }
         let cooldown_ms = if name == NAMES[JOB] {
-            Some(parsed(Period::new(PERIOD)).cooldown(ran_for).as_millis() as u64).filter(|ms| *ms > 0)
+            Some((PERIOD * 9 / 10).saturating_sub(ran_for).max(PERIOD / 10).as_millis() as u64)
         } else {
             self.rng.one_in(8).then(|| self.rng.between(1, 800))
         };

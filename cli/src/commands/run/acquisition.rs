@@ -42,9 +42,9 @@ pub(crate) async fn obtain(
         }
         reused.push(record);
     }
-    if let Some(marker) = job.and_then(JobRequest::marker) {
+    if let Some(job) = job {
         // A job cannot have `--reuse`, so this fails if an enclosing run holds the marker.
-        reuse(args, session, &enclosing, marker).await?;
+        reuse(args, session, &enclosing, &job.marker).await?;
     }
     let holder = match &args.holder {
         Some(holder) => holder.clone(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use input::duration::GoDuration;
-use tenure_client::{Acquire, Period, TimeUnit};
+use tenure_client::Acquire;
 
 use super::kill_times;
 use crate::claim_args::check_names;
@@ -14,10 +14,8 @@ use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted, quoted_list};
 use crate::parse;
 
-/// The job flags that exclude all others. Only `--cron` and `--once-for` can be combined.
-const OTHER_JOBS: [&str; 2] = ["once_each", "once_per"];
 /// The flags that exclude `--cron`. Its options must name them too: beside them, clap does not require it.
-const NO_CRON: [&str; 4] = ["once_each", "once_per", "remember", "standby"];
+const NO_CRON: [&str; 2] = ["remember", "standby"];
 /// The flags with which a failed occurrence counts as done.
 const NO_RETRIES: [&str; 2] = ["at_most_once", "count_failures"];
 
@@ -28,7 +26,6 @@ const SHARDS: &str = "Shards";
 const JOB: &str = "Jobs";
 const PROCESSES: &str = "The command's processes";
 const OUTPUT: &str = "Output";
-const OLDER: &str = "Older job options";
 
 /// The default of `--wait-for-children` for a job, and for a line of `-c` after a signal.
 const CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -59,7 +56,7 @@ const CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 /// the health check failed; 4 if --at-most-once could not confirm its start; 126 if the command
 /// could not be executed.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("job").multiple(true), group = ArgGroup::new("occurrence").multiple(true))]
+#[command(group = ArgGroup::new("job").multiple(true))]
 #[command(
     override_usage = "tenure run [OPTIONS] <NAME>... -- <COMMAND>...\n       tenure run [OPTIONS] <NAME> -c <LINE>"
 )]
@@ -118,7 +115,7 @@ pub(crate) struct Run {
     /// counts for the latest scheduled time. Skip it and exit with 0 if that has succeeded on any
     /// machine. The command gets TENURE_OCCURRENCE (the local time) and TENURE_SCHEDULED_AT (UTC).
     /// Six fields are accepted if the first, the seconds, is 0.
-    #[arg(help_heading = JOB, long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
+    #[arg(help_heading = JOB, long, value_name = "EXPRESSION", group = "job", requires = "zone", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
     pub(super) cron: Option<String>,
     /// The time zone of --cron, such as Europe/London or UTC.
     #[arg(help_heading = JOB, long, aliases = ["tz", "timezone"], requires = "cron", conflicts_with_all = NO_CRON, value_parser = parse::any_text())]
@@ -148,14 +145,14 @@ pub(crate) struct Run {
     /// Run the command once for this key, such as a version or an order's id. Skip it and exit with
     /// 0 if it has succeeded on any machine. TENURE_OCCURRENCE is the key. With --cron, make one
     /// attempt for that past time of the schedule, such as 2026-12-26T03:00.
-    #[arg(help_heading = JOB, long, value_name = "KEY", groups = ["job", "occurrence"], conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
+    #[arg(help_heading = JOB, long, value_name = "KEY", group = "job", value_parser = parse::any_text())]
     pub(super) once_for: Option<String>,
     /// How long a key of --once-for counts as done [default: 30 days].
-    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "occurrence", allow_hyphen_values = true, value_parser = parse::remember())]
+    #[arg(help_heading = JOB, long, value_name = "TIME", requires = "job", allow_hyphen_values = true, value_parser = parse::remember())]
     pub(super) remember: Option<Duration>,
     /// Count the occurrence as done before the command starts, so that it is not repeated after a
     /// failure or a crash.
-    #[arg(help_heading = JOB, long, requires = "occurrence")]
+    #[arg(help_heading = JOB, long, requires = "job")]
     pub(super) at_most_once: bool,
     /// Treat the job as done even if it fails or times out, instead of letting the next machine
     /// try.
@@ -163,7 +160,7 @@ pub(crate) struct Run {
     pub(super) count_failures: bool,
     /// Add the last line of a failed command's stderr to its report, for `tenure jobs`. That line can
     /// hold secrets. The command's stderr is then a pipe, which tenure copies to its own.
-    #[arg(help_heading = JOB, long, requires = "occurrence")]
+    #[arg(help_heading = JOB, long, requires = "job")]
     pub(super) report_messages: bool,
     /// Terminate the command after this time as after a failed health check, and exit with 124.
     /// Another machine may then run the job.
@@ -197,20 +194,6 @@ pub(crate) struct Run {
     pub(super) report: Option<PathBuf>,
     #[command(flatten, next_help_heading = "Connection")]
     pub(super) cluster: NamespaceArgs,
-    /// Use --cron instead, which does not guess the occurrence from the time of the start.
-    ///
-    /// Run the command once for each day, week or month in local time, or for each interval from
-    /// midnight UTC, such as 15m or hour. Skip it and exit with 0 if it has succeeded on any
-    /// machine for the current one. TENURE_OCCURRENCE is its key, such as 2026-12-26. By default,
-    /// --timeout is one unit, and --remember is ten units and at least 1h.
-    #[arg(help_heading = OLDER, long, value_name = "UNIT", groups = ["job", "occurrence"], conflicts_with = "once_per", value_parser = parse::time_unit())]
-    pub(super) once_each: Option<TimeUnit>,
-    /// Use --cron instead, where a late run does not skip the next one.
-    ///
-    /// Keep a minimum spacing between runs: skip the command and exit with 0 for 90% of this
-    /// period, counted from the start of the last successful run.
-    #[arg(help_heading = OLDER, long, value_name = "TIME", group = "job", allow_hyphen_values = true, value_parser = parse::period())]
-    pub(super) once_per: Option<Period>,
 }
 
 impl Run {
@@ -244,10 +227,9 @@ impl Run {
 
     /// The flag that makes this run a job, and the name of its value.
     pub(super) fn job_flag(&self) -> Option<(&'static str, &'static str)> {
-        let each = self.once_each.map(|_| ("--once-each", "UNIT"));
         let named = self.once_for.as_ref().map(|_| ("--once-for", "KEY"));
         let cron = self.cron.as_ref().map(|_| ("--cron", "EXPRESSION"));
-        cron.or(each).or(named).or(self.once_per.map(|_| ("--once-per", "TIME")))
+        cron.or(named)
     }
 }
 

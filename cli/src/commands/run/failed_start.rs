@@ -27,7 +27,7 @@ pub(super) async fn report(
     program: &OsStr,
     fault: &Fault,
 ) -> Failure {
-    if cron.is_none() && job.and_then(JobRequest::marker).is_none() {
+    if cron.is_none() && job.is_none() {
         return fault.failure(program, "nothing was claimed");
     }
     let effect = match tokio::time::timeout(TIMEOUT, record(args, cron, job, fault)).await {

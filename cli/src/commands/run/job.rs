@@ -1,11 +1,11 @@
-//! What `--cron`, `--once-each`, `--once-for` and `--once-per` ask for, and the messages about a skipped or
-//! failed job. The client library implements the jobs themselves.
+//! What `--cron` and `--once-for` ask for, and the messages about a skipped or failed job. The client
+//! library implements the jobs themselves.
 
 use std::time::Duration;
 
 use api::calls::{GetPlan, StartVerdict};
 use api::wire::{Problem, SchedulePlan};
-use tenure_client::{Acquire, Error, Once, OnceOptions, Period, Session, TimeUnit, marker_name};
+use tenure_client::{Acquire, Error, Once, OnceOptions, Session, marker_name};
 
 use super::args::Run;
 use super::manual::ManualRun;
@@ -13,22 +13,18 @@ use super::report::{Outcome, Report};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{format_seconds, say};
 
-/// The job that a run asks for.
-pub(crate) enum JobRequest {
-    Periodic(Period),
-    Occurrence {
-        key: String,
-        /// The name of the marker.
-        marker: String,
-        options: OnceOptions,
-        source: KeySource,
-    },
+/// The occurrence that a run asks for.
+pub(crate) struct JobRequest {
+    key: String,
+    /// The name of the marker.
+    pub(super) marker: String,
+    options: OnceOptions,
+    source: KeySource,
 }
 
 /// Where the key of an occurrence comes from.
-pub(crate) enum KeySource {
+enum KeySource {
     Given,
-    Unit(TimeUnit),
     /// The request of `--cron`, and the cluster's response.
     Plan(Box<GetPlan>, Box<SchedulePlan>),
     Manual(ManualRun),
@@ -37,18 +33,15 @@ pub(crate) enum KeySource {
 impl JobRequest {
     /// `None` without a job flag. Reads the wall clock, so it must be called before any wait.
     pub(crate) fn of(args: &Run) -> Result<Option<JobRequest>, Failure> {
-        let mut options = OnceOptions::default().remember(args.remember).at_most_once(args.at_most_once);
+        let options = OnceOptions::default().remember(args.remember);
         let (key, source) = if let Some(run) = ManualRun::of(args)? {
             (run.occurrence.key.clone(), KeySource::Manual(run))
-        } else if let Some(unit) = args.once_each {
-            options = options.for_unit(unit)?;
-            (unit.current_key(), KeySource::Unit(unit))
         } else if let Some(key) = &args.once_for {
             (key.clone(), KeySource::Given)
         } else {
-            return Ok(args.once_per.map(JobRequest::Periodic));
+            return Ok(None);
         };
-        JobRequest::occurrence(args, key, options, source).map(Some)
+        JobRequest::new(args, key, options, source).map(Some)
     }
 
     pub(crate) fn scheduled(
@@ -58,50 +51,31 @@ impl JobRequest {
         plan: SchedulePlan,
     ) -> Result<JobRequest, Failure> {
         let options = OnceOptions::default().remember(Duration::from_millis(plan.remember_ms));
-        JobRequest::occurrence(args, key, options, KeySource::Plan(Box::new(request.clone()), Box::new(plan)))
+        JobRequest::new(args, key, options, KeySource::Plan(Box::new(request.clone()), Box::new(plan)))
     }
 
-    fn occurrence(
-        args: &Run,
-        key: String,
-        options: OnceOptions,
-        source: KeySource,
-    ) -> Result<JobRequest, Failure> {
+    fn new(args: &Run, key: String, options: OnceOptions, source: KeySource) -> Result<JobRequest, Failure> {
         // The library only reports the time limit. The supervisor enforces it.
         let options = options.max_time(args.max_time);
         let marker = marker_name(&args.names[0], &key)?;
-        Ok(JobRequest::Occurrence { key, marker, options, source })
+        Ok(JobRequest { key, marker, options, source })
     }
 
     /// Adds the occurrence to the report.
     pub(crate) fn describe(&self, report: &mut Report) {
-        let JobRequest::Occurrence { key, source, .. } = self else { return };
-        report.occurrence = Some(key.clone());
-        report.scheduled_at_ms = match source {
+        report.occurrence = Some(self.key.clone());
+        report.scheduled_at_ms = match &self.source {
             KeySource::Plan(_, plan) => plan.due.as_ref().map(|due| due.scheduled_at_ms),
             KeySource::Manual(run) => Some(run.occurrence.scheduled_at_ms),
-            KeySource::Given | KeySource::Unit(_) => None,
+            KeySource::Given => None,
         };
-    }
-
-    pub(crate) fn marker(&self) -> Option<&str> {
-        if let JobRequest::Occurrence { marker, .. } = self { Some(marker) } else { None }
     }
 
     /// How long the run waits, and that limit in terms of the command line. `None` for no limit.
     pub(crate) fn timeout(&self, args: &Run) -> Option<(Duration, &'static str)> {
         let given = args.timeout.map(|timeout| (timeout, "--timeout"));
-        match self {
-            JobRequest::Periodic(period) => given
-                .filter(|(timeout, _)| *timeout <= period.counted())
-                .or(Some((period.counted(), "90% of --once-per"))),
-            JobRequest::Occurrence { source: KeySource::Plan(_, plan), .. } => {
-                given.or(Some((Duration::from_millis(plan.timeout_ms), "the time until the next occurrence")))
-            }
-            JobRequest::Occurrence { .. } => {
-                given.or(args.once_each.map(|unit| (unit.length(), "one unit of --once-each")))
-            }
-        }
+        let KeySource::Plan(_, plan) = &self.source else { return given };
+        given.or(Some((Duration::from_millis(plan.timeout_ms), "the time until the next occurrence")))
     }
 
     /// Waits until the job is due or done. An outage has already used up `spent` of the timeout.
@@ -112,11 +86,8 @@ impl JobRequest {
         acquire: Acquire,
         spent: Duration,
     ) -> Result<Result<Once, StartVerdict>, Failure> {
-        let timeout = match self {
-            JobRequest::Periodic(_) => args.timeout,
-            JobRequest::Occurrence { .. } => self.timeout(args).map(|(timeout, _)| timeout),
-        };
-        let acquire = Acquire { timeout: timeout.map(|timeout| timeout.saturating_sub(spent)), ..acquire };
+        let timeout = self.timeout(args).map(|(timeout, _)| timeout.saturating_sub(spent));
+        let acquire = Acquire { timeout, ..acquire };
         self.acquire(session, acquire, args.at_most_once).await
     }
 
@@ -127,19 +98,15 @@ impl JobRequest {
         acquire: Acquire,
         at_most_once: bool,
     ) -> Result<Result<Once, StartVerdict>, Failure> {
-        let result = match self {
-            JobRequest::Periodic(period) => session.once(acquire, *period).await.map(Ok),
-            JobRequest::Occurrence { key, options, source, .. } => {
-                let mut options = options.at_most_once(at_most_once);
-                if let KeySource::Manual(run) = source {
-                    options = options.remember(run.remember(session, &acquire).await);
-                }
-                match source {
-                    KeySource::Plan(request, plan) => {
-                        session.once_if_permitted(Some(request), Some(plan), acquire, key, options).await
-                    }
-                    _ => session.once_for(acquire, key, options).await.map(Ok),
-                }
+        let options = self.options.at_most_once(at_most_once);
+        let result = match &self.source {
+            KeySource::Given => session.once_for(acquire, &self.key, options).await.map(Ok),
+            KeySource::Plan(request, plan) => {
+                session.once_if_permitted(Some(request), Some(plan), acquire, &self.key, options).await
+            }
+            KeySource::Manual(run) => {
+                let options = options.remember(run.remember(session, &acquire).await);
+                session.once_for(acquire, &self.key, options).await.map(Ok)
             }
         };
         result.map_err(|error: Error| {
@@ -153,24 +120,8 @@ impl JobRequest {
         let by =
             end.map(|end| format!(" ({} ran it {} ago)", quoted(&end.holder), format_seconds(end.ago_ms)));
         let by = by.unwrap_or_default();
-        let notice = |text: String| {
-            if !args.quiet {
-                say(text)
-            }
-        };
-        match self {
-            JobRequest::Occurrence { key, .. } => {
-                notice(format!("skipped: {name} is done for {}{by}", quoted(key)))
-            }
-            JobRequest::Periodic(period) => {
-                let left = format_seconds(refusal.remaining_ms.unwrap_or_default());
-                notice(format!("skipped: {name} is done for this period{by}, and can run again in {left}"));
-                if period.may_drop_run(&refusal) {
-                    say("warning: this skip probably drops a scheduled run, because --once-per counts from \
-                         the last success, which ended more than a tenth of the period ago. For a \
-                         schedule, use --cron");
-                }
-            }
+        if !args.quiet {
+            say(format!("skipped: {name} is done for {}{by}", quoted(&self.key)));
         }
         report.outcome = Outcome::Skipped;
         report.cooldown_ms = refusal.remaining_ms;
@@ -178,10 +129,9 @@ impl JobRequest {
         report.done_by = end.map(|end| end.holder.clone());
     }
 
-    /// After an occurrence has not succeeded, prints how to repeat it. Running `--once-each` again
-    /// after midnight would use up the next day instead.
+    /// After an occurrence has not succeeded, prints how to repeat it.
     pub(crate) fn print_repeat(&self, args: &Run, report: &Report) {
-        let JobRequest::Occurrence { key, marker, source, .. } = self else { return };
+        let JobRequest { key, marker, .. } = self;
         let exit = report.error.as_ref().map(|failure| failure.exit);
         if report.is_success() || report.outcome == Outcome::Skipped || exit == Some(Exit::Usage) {
             return;
@@ -193,7 +143,7 @@ impl JobRequest {
         // The line of a scheduler cannot take `--once-for`.
         let is_requestable =
             args.repeat && report.cooldown_ms.is_none() && report.outcome != Outcome::Conflict;
-        let Some(flags) = repeat_flags(args, key, source).filter(|_| !is_requestable) else {
+        let Some(flags) = repeat_flags(args, key).filter(|_| !is_requestable) else {
             let name = server::shell_quoted(&args.names[0]);
             return say(match report.cooldown_ms {
                 Some(_) => format!("to request another run, use: tenure jobs {name} --run{namespace}"),
@@ -216,7 +166,7 @@ impl JobRequest {
 }
 
 /// The job flags that repeat an occurrence. `None` for a requested run, which is no time of the schedule.
-fn repeat_flags(args: &Run, key: &str, source: &KeySource) -> Option<String> {
+fn repeat_flags(args: &Run, key: &str) -> Option<String> {
     // Without `=`, a key that starts with a dash would be read as a flag.
     let separator = if key.starts_with('-') { '=' } else { ' ' };
     let once_for = format!("--once-for{separator}{}", server::shell_quoted(key));
@@ -228,20 +178,5 @@ fn repeat_flags(args: &Run, key: &str, source: &KeySource) -> Option<String> {
             server::shell_quoted(zone)
         ));
     }
-    Some(match source {
-        // The default of `--once-for` is shorter than a month, and may exceed the namespace's limit.
-        KeySource::Unit(unit) if args.remember.is_none() => {
-            format!("{once_for} --remember {}", flag_value(unit.default_remember()))
-        }
-        _ => once_for,
-    })
-}
-
-/// Whole seconds in the largest unit that divides them, such as `10d`.
-fn flag_value(time: Duration) -> String {
-    let seconds = time.as_secs();
-    let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
-    let (length, unit) =
-        units.into_iter().find(|(length, _)| seconds.is_multiple_of(*length)).unwrap_or((1, 's'));
-    format!("{}{unit}", seconds / length)
+    Some(once_for)
 }

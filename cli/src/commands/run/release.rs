@@ -64,7 +64,7 @@ pub(crate) async fn end_job(
     signals: &mut Signals,
     report: &mut Report,
 ) {
-    let (grant, is_occurrence) = (job.grant().clone(), job.key().is_some());
+    let grant = job.grant().clone();
     let has_timed_out = matches!(why, Some(StopReason::MaxTime(_)));
     let end = match report.outcome {
         _ if report.is_success() => JobEnd::SUCCEEDED,
@@ -118,12 +118,7 @@ pub(crate) async fn end_job(
         }
     }
     if starts_cooldown && report.cooldown_ms.is_none() {
-        let what = if is_occurrence {
-            "this occurrence may run again"
-        } else {
-            "the job may run again in this period"
-        };
-        say(format!("warning: the cluster did not confirm the cooldown, so {what}"));
+        say("warning: the cluster did not confirm the cooldown, so this occurrence may run again");
     }
 }
 

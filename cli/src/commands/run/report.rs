@@ -79,7 +79,7 @@ pub(crate) struct Report {
     pub(crate) interrupted: bool,
     /// The leases in the order of the command line. Empty unless all were obtained.
     pub(crate) leases: Vec<LeaseRecord>,
-    /// The key of the occurrence, with `--once-each` or `--once-for`.
+    /// The key of the occurrence, with `--cron` or `--once-for`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) occurrence: Option<String>,
     /// With `--cron`: the scheduled time, in Unix milliseconds.

@@ -15,10 +15,10 @@ fn run(server: &Member, args: &str, script: &str) -> Command {
 }
 
 #[test]
-fn periods_pools_and_joint_claims_work_across_a_leader_change() {
+fn jobs_pools_and_joint_claims_work_across_a_leader_change() {
     let (folder, database) = (Folder::new(), Database::start().unwrap());
     let (leader, follower) = leader_and_follower(&folder, &database.url());
-    let nightly = |server: &Member| done(run(server, "--once-per 24h nightly", "echo ran"));
+    let nightly = |server: &Member| done(run(server, "--once-for v1 nightly", "echo ran"));
     assert_eq!(nightly(&follower), "ran\n");
 
     let nested = r#"echo $TENURE_TOKENS; "$T" run --reuse --patience 60s a b -- sh -c 'echo $TENURE_TOKENS'"#;

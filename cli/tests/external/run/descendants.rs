@@ -32,12 +32,7 @@ fn assert_done_without_success(node: &Server, name: &str) {
 #[test]
 fn descendants_finish_under_the_lease() {
     let node = Server::start();
-    let mut kinds = vec![
-        "--once-each day a",
-        "--once-for v1 --at-most-once b",
-        "--once-per 1h c",
-        "--wait-for-children 1m d",
-    ];
+    let mut kinds = vec!["--once-for v1 a", "--once-for v1 --at-most-once b", "--wait-for-children 1m d"];
     if node.tenure(&words("run --pid-namespace probe -- true")).status.success() {
         kinds.push("--once-for v1 --pid-namespace e");
     } else {

@@ -76,20 +76,14 @@ fn senseless_options_are_refused() {
         "--retry-after 1s",
         "--retry-after 1s --at-most-once",
         "--once-for 2026-01-01T00:00 --repeat",
-        "--once-each day",
-        "--once-per 1h",
     ];
     let without = [
         "--attempts 2",
         "--attempts 2 --once-for k",
-        "--attempts 2 --once-each day",
         "--attempts 2 --once-for k --remember 1h",
         "--zone UTC --once-for k --remember 1h",
         "--catch-up 1h --once-for k",
         "--finish-within 1s",
-        "--once-for k --once-each day",
-        "--once-for k --once-per 1h",
-        "--once-each day --once-per 1h",
     ];
     for flags in with_cron {
         node.fails(&words(&format!("run job --cron @daily --zone UTC {flags} -- true")), 2);

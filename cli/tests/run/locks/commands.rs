@@ -45,16 +45,16 @@ fn only_revoke_now_ends_a_cooldown() {
 fn cooldown_can_be_ended_without_a_history() {
     let node = Server::start();
     json(&node, "namespace set default --history-max 0", 0);
-    start(&node, "--once-per 1h a", "true").ends_as("succeeded", 0);
-    start(&node, "--once-per 1h a", "true").ends_as("skipped", 0);
-    json(&node, "revoke a --now", 0);
-    assert!(is_free(&node, "a"));
+    start(&node, "--once-for v1 a", "true").ends_as("succeeded", 0);
+    start(&node, "--once-for v1 a", "true").ends_as("skipped", 0);
+    json(&node, "revoke a/for/v1 --now", 0);
+    assert!(is_free(&node, "a/for/v1"));
 }
 
 #[test]
 fn revoke_now_frees_one_restored_lease() {
     let old = Server::start();
-    json(&old, "claim a b --ttl 1h", 0);
+    json(&old, "claim a b/for/v1 --ttl 1h", 0);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let [backup, data] = ["backup", "data"].map(|name| folder.path().join(name).display().to_string());
     old.done(&["backup", &backup]);
@@ -62,8 +62,8 @@ fn revoke_now_frees_one_restored_lease() {
     let node = Server::start_in(folder);
     json(&node, "revoke a --now", 0);
     json(&node, "claim a", 0);
-    assert_eq!(json(&node, "claim b", 1)["error"]["code"], "cooldown");
-    let ended = start(&node, "--once-per 1h --timeout 0 b", "true").ends_as("conflict", 1);
+    assert_eq!(json(&node, "claim b/for/v1", 1)["error"]["code"], "cooldown");
+    let ended = start(&node, "--once-for v1 --timeout 0 b", "true").ends_as("conflict", 1);
     assert_eq!(ended.report()["error"]["code"], "cooldown", "an interrupted job is not done");
 }
 

@@ -2,15 +2,14 @@
 
 mod attempts;
 mod commands;
+mod markers;
 mod nested;
 mod occurrences;
-mod once;
 mod pools;
 mod schedules;
 mod scripting;
 mod several;
 mod shell_lines;
-mod units;
 
 #[path = "."]
 mod slow {

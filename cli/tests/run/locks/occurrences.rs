@@ -1,4 +1,4 @@
-//! `tenure run --once-each` and `--once-for`.
+//! `tenure run --once-for`.
 
 use api::calls::{Call, Reply};
 use api::wire::ListJobs;
@@ -36,25 +36,6 @@ fn success_skips_its_occurrence_and_no_other() {
     }
     node.done(&["revoke", "job/for/v1", "--now"]);
     start(&node, V1, "true").ends_as("succeeded", 0);
-}
-
-/// The two zones are 26 hours apart, so they never have the same date.
-#[test]
-fn day_is_local_and_remembered_ten_times() {
-    let node = Server::start();
-    let day = |zone: &str| {
-        let mut command = node.command(&["run", "--json", "--once-each", "Day", "job", "--"]);
-        let run = RunProcess::of(command.args(["printenv", "TENURE_OCCURRENCE"]).env("TZ", zone));
-        let ended = run.ends_as("succeeded", 0);
-        assert_eq!(ended.report()["cooldown_ms"], 864_000_000);
-        assert_eq!(ended.report()["occurrence"], ended.output());
-        ended.output().to_owned()
-    };
-    let (west, east) = (day("WEST12"), day("EAST-14"));
-    assert!(west < east && west.len() == "2026-12-26".len(), "{west} {east}");
-    let mut unknown = node.command(&["run", "--once-each", "day", "other", "--", "true"]);
-    let stderr = RunProcess::of(unknown.env("TZ", "Europe/Nowhere")).end().stderr;
-    assert!(stderr.contains("warning: TZ is \"Europe/Nowhere\""), "{stderr}");
 }
 
 #[test]
@@ -122,16 +103,13 @@ fn invalid_occurrence_starts_no_job() {
     for (args, parts) in [
         ("--once-for= job", ["error[bad_name]", "empty"]),
         (&long, ["257", "256"]),
-        ("--once-each 7m job", ["\"7m\"", "divide 24h"]),
-        ("--once-each day job", ["--remember", "1h0m0s"]),
+        ("--once-for v1 job", ["--remember", "1h0m0s"]),
         ("--once-for v1 --remember 61m job", ["1h1m0s", "--release-cooldown-max"]),
         ("--once-for v1 --remember 0s job", ["--remember", "1s"]),
-        ("--once-each day --once-for v1 job", ["--once-each", "--once-for"]),
-        ("--once-each day --once-per 1h job", ["--once-each", "--once-per"]),
-        ("--once-per 1h --at-most-once job", ["--once-each", "--once-for"]),
-        ("--remember 1h job", ["--once-each", "--once-for"]),
-        ("--count-failures job", ["--once-each", "--once-per"]),
-        ("--once-each day --slots 2 job", ["--once-each", "--slots"]),
+        ("--at-most-once job", ["--cron", "--once-for"]),
+        ("--remember 1h job", ["--cron", "--once-for"]),
+        ("--count-failures job", ["--cron", "--once-for"]),
+        ("--once-for v1 --slots 2 job", ["--once-for", "--slots"]),
         ("--once-for v1 --reuse job", ["--once-for", "--reuse"]),
         ("--once-for v1 a b", ["--once-for", "one name"]),
     ] {
@@ -139,15 +117,20 @@ fn invalid_occurrence_starts_no_job() {
         assert_eq!((ended.code, ended.output()), (Some(2), ""), "{args}: {}", ended.stderr);
         assert!(parts.iter().all(|part| ended.stderr.contains(part)), "{args}: {}", ended.stderr);
     }
-    start(&node, "--once-each day --remember 1h job", "true").ends_as("succeeded", 0);
+    start(&node, "--once-for v1 --remember 1h job", "true").ends_as("succeeded", 0);
 }
 
 #[test]
 fn cooldown_of_the_name_is_an_error() {
     let node = Server::start();
-    start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
+    json(&node, "claim job", 0);
+    json(&node, "release job --token 1 --cooldown 1h", 0);
     let ended = start(&node, V1, "echo ran").ends_as("conflict", 1);
-    assert!(ended.stderr.contains("--once-per") && ended.output().is_empty(), "{}", ended.stderr);
+    assert!(
+        ended.stderr.contains("was released with a cooldown") && ended.output().is_empty(),
+        "{}",
+        ended.stderr
+    );
     assert!(is_free(&node, "job/for/v1"));
 }
 

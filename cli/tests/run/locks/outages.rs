@@ -8,7 +8,7 @@ use support::{Server, until};
 use crate::common::locks::{holder, start};
 use crate::common::runs::{RunProcess, is_alive};
 
-const JOBS: [&str; 2] = ["--once-per 24h periodic", "--once-for v1 named"];
+const JOB: &str = "--once-for v1 job";
 
 /// Lets a job succeed, and waits until only its release is left.
 fn succeed(run: &RunProcess) {
@@ -20,31 +20,27 @@ fn succeed(run: &RunProcess) {
 #[test]
 fn job_stays_done_after_an_outage_longer_than_the_ttl() {
     let mut node = Server::start();
-    let runs = JOBS.map(|job| holder(&node, &format!("--ttl 8s {job}")));
+    let run = holder(&node, &format!("--ttl 8s {JOB}"));
     node.kill();
     let killed = Instant::now();
-    runs.iter().for_each(succeed);
+    succeed(&run);
     until("the beliefs have ended", || killed.elapsed() > Duration::from_millis(8_500));
     node.start_again();
-    for (run, job) in runs.into_iter().zip(JOBS) {
-        let report = run.ends_as("succeeded", 0).report();
-        assert!(report["cooldown_ms"].is_u64() && report["leases"][0]["released"] == true, "{report}");
-        start(&node, job, "true").ends_as("skipped", 0);
-    }
+    let report = run.ends_as("succeeded", 0).report();
+    assert!(report["cooldown_ms"].is_u64() && report["leases"][0]["released"] == true, "{report}");
+    start(&node, JOB, "true").ends_as("skipped", 0);
 }
 
 #[test]
 fn job_that_an_outage_stops_is_not_counted_as_a_failure() {
     let mut node = Server::start();
-    let runs = JOBS.map(|job| holder(&node, &format!("--ttl 5s --count-failures {job}")));
-    let guardians = runs.each_ref().map(RunProcess::guardian);
+    let run = holder(&node, &format!("--ttl 5s --count-failures {JOB}"));
+    let guardian = run.guardian();
     node.kill();
-    until("the jobs are stopped", || !guardians.into_iter().any(is_alive));
+    until("the job is stopped", || !is_alive(guardian));
     node.start_again();
-    for (run, job) in runs.into_iter().zip(JOBS) {
-        run.ends_as("terminated", 3);
-        start(&node, job, "true").ends_as("succeeded", 0);
-    }
+    run.ends_as("terminated", 3);
+    start(&node, JOB, "true").ends_as("succeeded", 0);
 }
 
 #[test]
@@ -65,18 +61,12 @@ fn job_waits_for_the_cluster_unless_its_patience_or_timeout_ends() {
     // A new cluster gets its version just after it starts to listen.
     start(&node, "--once-for v1 first", "true").ends_as("succeeded", 0);
     node.kill();
-    let runs = [JOBS[0], JOBS[1], "--once-each day daily"].map(|job| start(&node, job, "true"));
+    let run = start(&node, JOB, "true");
     for limit in ["--patience 200ms", "--timeout 200ms", "--timeout 0"] {
-        let ended = start(&node, &format!("{limit} --once-each day other"), "true").ends_as("not_started", 3);
-        assert!(
-            ended.stderr.contains("--once-for 2") && ended.stderr.contains(" --remember 10d"),
-            "{}",
-            ended.stderr
-        );
+        let ended = start(&node, &format!("{limit} --once-for v2 other"), "true").ends_as("not_started", 3);
+        assert!(ended.stderr.contains("--once-for v2"), "{}", ended.stderr);
     }
-    until("they wait", || runs.iter().all(|run| run.stderr().contains("waiting for the cluster")));
+    until("it waits", || run.stderr().contains("waiting for the cluster"));
     node.start_again();
-    for run in runs {
-        run.ends_as("succeeded", 0);
-    }
+    run.ends_as("succeeded", 0);
 }

@@ -78,9 +78,6 @@ fn stopped_job_is_overdue_until_it_succeeds() {
     is_overdue(0, &[daily.key(1)]);
     start(&node, &format!("--once-for {} job", daily.key(1)), "true").ends_as("succeeded", 0);
     is_overdue(0, &[]);
-    start(&node, "--once-each hour job", "true").ends_as("succeeded", 0);
-    assert!(json(&node, "jobs", 0)["jobs"][0]["schedule"].is_null());
-    assert!(daily.run(&node, "job", "true").ends_as("skipped", 0).stderr.contains("keys of --once-each"));
 }
 
 #[test]
@@ -151,15 +148,6 @@ fn timeouts_are_reported_and_leave_the_occurrence_due() {
     assert_eq!(last_state(), "wait_timed_out");
     assert!(is_free(&node, "job/for/v3"));
     assert!(node.done(&["jobs"]).starts_with("job\tv2\trunning"));
-}
-
-#[test]
-fn hour_and_minute_are_units() {
-    let node = Server::start();
-    for (word, remember_ms) in [("Hour", 36_000_000), ("minute", 3_600_000)] {
-        let ended = start(&node, &format!("--once-each {word} {word}"), "true").ends_as("succeeded", 0);
-        assert_eq!(ended.report()["cooldown_ms"], remember_ms);
-    }
 }
 
 #[test]

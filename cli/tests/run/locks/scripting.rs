@@ -67,13 +67,13 @@ fn report_file_leaves_stdout_to_the_command() {
 fn invalid_combinations_name_the_mistake() {
     let node = Server::start();
     for (line, expected) in [
-        ("run --once-per 1h --slots 2 a -- true", "cannot be used with --slots"),
-        ("run --once-per 1h --reuse a -- true", "cannot be used with --reuse"),
-        ("run --once-per 1h a b -- true", "--once-per takes one name"),
+        ("run --once-for k --slots 2 a -- true", "cannot be used with --slots"),
+        ("run --once-for k --reuse a -- true", "cannot be used with --reuse"),
+        ("run --once-for k a b -- true", "--once-for takes one name"),
         ("run --slots 2 a b -- true", "--slots takes one name"),
-        ("run --count-failures a -- true", "--once-per"),
-        ("run --once-per 1y a -- true", "m, h, d, w"),
-        ("run --once-per 8785h a -- true", "8784h"),
+        ("run --count-failures a -- true", "--once-for"),
+        ("run --once-for k --remember 1y a -- true", "m, h, d, w"),
+        ("run --once-for k --remember 8785h a -- true", "8784h"),
         ("run --slots 0 a -- true", "1 to 1024"),
         ("run -E 256 a -- true", "0 to 255"),
         ("run a \u{e9} e\u{301} -- true", "twice"),

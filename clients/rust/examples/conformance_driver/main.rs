@@ -17,14 +17,14 @@ use futures_util::future::{BoxFuture, FutureExt, Shared};
 use serde_json::{Value, json};
 use tenure_client::testing::TestServer;
 use tenure_client::{
-    Acquire, Error, GetQueue, Grant, Guard, Guards, History, Job, List, Loss, LossReason, Namespace, Once,
-    Options, Period, Revoke, Session, Transfer, Watch,
+    Acquire, Error, GetQueue, Grant, Guard, Guards, History, Job, List, Loss, LossReason, Namespace, Options,
+    Revoke, Session, Transfer, Watch,
 };
 use tokio_util::sync::CancellationToken;
 
 use crate::elections::Candidate;
 use crate::lingering::Lingering;
-use crate::protocol::{Failure, describe, describe_holder, duration, number, stop_margin, text};
+use crate::protocol::{Failure, describe, describe_holder, duration, number, text};
 use crate::schedules::Finisher;
 
 /// The object that a release consumes.
@@ -90,9 +90,7 @@ impl Driver {
                 self.stops.lock().unwrap()[&number(&request["call"])].cancel();
                 Ok(json!({}))
             }
-            "claim" | "acquire" | "slot" | "once" | "all" => {
-                Ok(self.store(request, self.take(request).await?))
-            }
+            "claim" | "acquire" | "slot" | "all" => Ok(self.store(request, self.take(request).await?)),
             "release" if self.lingering.lock().unwrap().contains_key(&number(&request["guard"])) => {
                 let job = self.lingering.lock().unwrap().remove(&number(&request["guard"]));
                 job.unwrap().result.await.unwrap()
@@ -122,7 +120,6 @@ impl Driver {
             "finish" => Ok(self.finish(request)),
             "lead" => self.lead(request).await,
             "occurrence" => self.occurrence(request).await,
-            "occurrence_key" => occurrences::key(request),
             _ => Err(Failure::Unsupported),
         }
     }
@@ -142,13 +139,6 @@ impl Driver {
             "acquire" if request["queued"] == true => Lock::One(session.hold_queued(acquire).await?),
             "acquire" => Lock::One(session.hold(acquire).await?),
             "slot" => Lock::One(session.hold_slot(acquire, number(&request["slots"]) as u32).await?),
-            "once" => {
-                let period = Period::new(duration(&request["period_ms"]).unwrap()).unwrap();
-                match session.once(acquire, period.stop_margin(stop_margin(request))).await? {
-                    Once::Due(job) => Lock::Job(job),
-                    Once::Done(refusal) => return Err(Error::Refused(refusal)),
-                }
-            }
             _ => {
                 let names = request["names"].as_array().unwrap().iter().map(text);
                 let leases =
@@ -163,7 +153,7 @@ impl Driver {
             return Ok(holder.to_owned());
         }
         if request["op"] == "occurrence" {
-            // The library chooses the holder after it has derived the key.
+            // The library chooses the holder within the timeout.
             return Ok(String::new());
         }
         // `default_holder` would wait for the cluster without a limit.

@@ -10,8 +10,6 @@ pub(crate) enum Failure {
     #[error(transparent)]
     Client(#[from] Error),
     #[error("{0}")]
-    Usage(String),
-    #[error("{0}")]
     Done(Problem),
     #[error("the job was interrupted")]
     Interrupted,
@@ -56,7 +54,7 @@ pub(crate) fn describe(failure: &Failure) -> Value {
         Failure::Client(Error::Refused(problem))
             if matches!(
                 problem.field.as_deref(),
-                Some("key" | "remember" | "stop_margin" | "TZ" | "TENURE_ENDPOINTS")
+                Some("key" | "remember" | "stop_margin" | "TENURE_ENDPOINTS")
             ) =>
         {
             "usage"
@@ -69,7 +67,6 @@ pub(crate) fn describe(failure: &Failure) -> Value {
             let code = problem.code;
             return json!({"error": "refused", "code": code, "done": true, "done_by": done_by, "message": message});
         }
-        Failure::Usage(_) => "usage",
         Failure::Client(Error::Unavailable(_)) => "unavailable",
         Failure::Client(Error::Unknown(_)) => "unknown",
         Failure::Interrupted => "interrupted",

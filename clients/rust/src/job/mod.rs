@@ -1,8 +1,6 @@
-//! A job that is due, from [`Session::once`](crate::Session::once),
-//! [`once_each`](crate::Session::once_each) or [`once_for`](crate::Session::once_for).
+//! A job that is due, from [`Session::once_for`](crate::Session::once_for).
 //!
-//! A cooldown marks a job as done. A periodic job puts it on its own lease. An occurrence puts it
-//! on a second lease, the *marker*, and ends in this order:
+//! A cooldown on a second lease, the *marker*, marks the occurrence as done. A job ends in this order:
 //!
 //! ```text
 //!   release the marker ──▶ report the outcome ──▶ release the job's lease
@@ -32,7 +30,7 @@ use self::reporter::Reporter;
 use self::time_limit::TimeLimit;
 use crate::closing::Registration;
 use crate::stop_margin::StopMargin;
-use crate::{Error, Grant, Guard, Instant, Loss, LossReason, Period};
+use crate::{Error, Grant, Guard, Instant, Loss, LossReason};
 
 /// Whether this program must run a job.
 #[derive(Debug)]
@@ -50,22 +48,12 @@ pub enum Once {
 #[must_use = "a job that is dropped counts as failed"]
 pub struct Job {
     /// Declared before `guard`, so that a drop keeps the order of the module's drawing.
-    kind: Kind,
+    attempt: Box<Attempt>,
     guard: Guard,
     margin: StopMargin,
     cancellation: Cancellation,
     /// Declared last, so that a drop requests the releases before a close continues.
     _registration: Registration,
-}
-
-#[derive(Debug)]
-enum Kind {
-    Periodic {
-        period: Period,
-        /// How long the lease was held before the job began. The period counts from the job's start.
-        held_before: Duration,
-    },
-    Occurrence(Box<Attempt>),
 }
 
 /// One run of an occurrence.
@@ -82,41 +70,25 @@ pub(crate) struct Attempt {
 }
 
 impl Job {
-    pub(crate) fn periodic(guard: Guard, period: Period) -> Job {
-        Job::new(
-            Kind::Periodic { period, held_before: guard.held_for() },
-            guard,
-            period.margin,
-            Cancellation::default(),
-        )
-    }
-
-    pub(crate) fn occurrence(guard: Guard, mut attempt: Attempt, margin: StopMargin) -> Job {
+    pub(crate) fn new(mut guard: Guard, mut attempt: Attempt, margin: StopMargin) -> Job {
         if let Some(marker) = &mut attempt.marker {
             marker.reserve();
         }
         let cancellation = attempt.reporter.as_mut().map(Reporter::begin_job).unwrap_or_default();
-        Job::new(Kind::Occurrence(Box::new(attempt)), guard, margin, cancellation)
-    }
-
-    fn new(kind: Kind, mut guard: Guard, margin: StopMargin, cancellation: Cancellation) -> Job {
         guard.reserve();
-        Job { _registration: guard.session.shared.closing.register(), kind, guard, margin, cancellation }
+        let _registration = guard.session.shared.closing.register();
+        Job { attempt: Box::new(attempt), guard, margin, cancellation, _registration }
     }
 
-    /// The key of the occurrence. `None` for a job from [`Session::once`](crate::Session::once).
-    pub fn key(&self) -> Option<&str> {
-        self.attempt().map(|attempt| attempt.key.as_str())
+    /// The key of the occurrence.
+    pub fn key(&self) -> &str {
+        &self.attempt.key
     }
 
     /// The guard of the occurrence's marker, if the job runs under it. Fence with
     /// [`Guard::token`] of the job, not of the marker.
     pub fn marker(&self) -> Option<&Guard> {
-        self.attempt()?.marker.as_ref()
-    }
-
-    fn attempt(&self) -> Option<&Attempt> {
-        if let Kind::Occurrence(attempt) = &self.kind { Some(attempt) } else { None }
+        self.attempt.marker.as_ref()
     }
 
     /// Like [`Guard::is_held`], for the job's lease and its marker. Once this method,
@@ -226,8 +198,7 @@ impl Job {
 
     /// A check of the longest run time that does not borrow the job.
     fn overrun(&self) -> impl Fn() -> Option<Cause> + Send + Sync + use<> {
-        let max_time = self.attempt().and_then(|attempt| attempt.max_time.as_ref());
-        let max_time = max_time.map(|limit| (limit.length, limit.ends));
+        let max_time = self.attempt.max_time.as_ref().map(|limit| (limit.length, limit.ends));
         let clock = self.session.shared.clock.clone();
         move || max_time.filter(|(_, end)| clock.now() >= *end).map(|(limit, _)| Cause::MaxTime(limit))
     }
@@ -261,8 +232,10 @@ impl Job {
     /// Like [`Job::end`], and reports why the job did not succeed. Only for the `tenure` command.
     #[doc(hidden)]
     pub async fn end_with_reason(mut self, end: JobEnd, reason: Option<String>) -> JobReceipt {
-        let Some(cause) = self.cancellation.cause() else { return self.record(end, reason).await };
-        if let (Cause::MaxTime(_), Some(Attempt { max_time: Some(limit), .. })) = (cause, self.attempt()) {
+        let Some(cause) = self.cancellation.cause() else {
+            return self.attempt.end(&self.guard, end, reason).await;
+        };
+        if let (Cause::MaxTime(_), Some(limit)) = (cause, &self.attempt.max_time) {
             limit.log_end(self.session.now());
         }
         let reason = Some(match (cause, self.ending()) {
@@ -272,23 +245,16 @@ impl Job {
         });
         let stopped = cause.end();
         if end.outcome != JobEnd::SUCCEEDED.outcome {
-            return self.record(JobEnd { outcome: stopped.outcome, ..end }, reason).await;
+            return self.attempt.end(&self.guard, JobEnd { outcome: stopped.outcome, ..end }, reason).await;
         }
         let cooldown = Err(cause.error(self.grant().name()));
-        JobReceipt { cooldown, ..self.record(stopped.exit_code(end.exit_code), reason).await }
-    }
-
-    async fn record(&mut self, end: JobEnd, reason: Option<String>) -> JobReceipt {
-        match &mut self.kind {
-            Kind::Periodic { period, held_before } => {
-                let cooldown = period.cooldown(self.guard.held_for().saturating_sub(*held_before));
-                release_once(&self.guard, end.is_done.then_some(cooldown)).await
-            }
-            Kind::Occurrence(attempt) => attempt.end(&self.guard, end, reason).await,
+        JobReceipt {
+            cooldown,
+            ..self.attempt.end(&self.guard, stopped.exit_code(end.exit_code), reason).await
         }
     }
 
-    /// Returns the guard of the job's lease. An occurrence then counts as failed.
+    /// Returns the guard of the job's lease. The occurrence then counts as failed.
     pub fn into_guard(mut self) -> Guard {
         self.guard.releases_on_expiry = true;
         self.guard

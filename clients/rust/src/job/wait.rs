@@ -5,20 +5,10 @@ use std::time::Duration;
 use api::wire::{self, Code, LOCKS_CLUSTER_VERSION, Problem};
 
 use crate::mailbox::CallMode;
-use crate::period::is_done;
 use crate::{Acquire, Error, Guard, Instant, Session, Unavailable, Unknown};
 
 /// The longest timeout of one acquire.
 const WAIT_MAX: Duration = Duration::from_millis(api::rules::WAIT_MAX.as_millis());
-
-/// Which instance waits in the queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Waiter {
-    /// The session's, as in [`Session::hold`].
-    Session,
-    /// A new one, as in [`Session::hold_queued`].
-    Call,
-}
 
 /// The wait of one call for its job.
 pub(crate) struct Wait<'a> {
@@ -34,7 +24,7 @@ impl<'a> Wait<'a> {
         Wait { session, began: session.now(), timeout }
     }
 
-    pub(crate) fn elapsed(&self) -> Duration {
+    fn elapsed(&self) -> Duration {
         self.began.until(self.session.now())
     }
 
@@ -62,7 +52,7 @@ impl<'a> Wait<'a> {
 
     /// Acquires a lease within the timeout, or tries once if that has passed. A release with a
     /// cooldown always gives [`Error::Refused`]. The start of a close ends the wait.
-    pub(crate) async fn hold(&self, acquire: &Acquire, waiter: Waiter) -> Result<Guard, Error> {
+    pub(crate) async fn hold(&self, acquire: &Acquire) -> Result<Guard, Error> {
         let closing = &self.session.shared.closing;
         if closing.is_requested() {
             return Err(Error::Unavailable(Unavailable::Closed));
@@ -70,18 +60,18 @@ impl<'a> Wait<'a> {
         tokio::select! {
             biased;
             () = closing.requested() => Err(Error::Unknown(Unknown { unanswered: 1, last: None })),
-            result = self.acquire(acquire, waiter) => result,
+            result = self.acquire(acquire) => result,
         }
     }
 
-    async fn acquire(&self, acquire: &Acquire, waiter: Waiter) -> Result<Guard, Error> {
+    async fn acquire(&self, acquire: &Acquire) -> Result<Guard, Error> {
         loop {
             let (left, started) = (self.left(), self.session.now());
             let acquire = Acquire { timeout: left.map(|left| left.min(WAIT_MAX)), ..acquire.clone() };
-            let result = match waiter {
-                _ if left == Some(Duration::ZERO) => self.session.try_hold(acquire).await,
-                Waiter::Session => self.session.hold(acquire).await,
-                Waiter::Call => self.session.hold_queued(acquire).await,
+            let result = if left == Some(Duration::ZERO) {
+                self.session.try_hold(acquire).await
+            } else {
+                self.session.hold_queued(acquire).await
             };
             let has_more_time = left.is_some_and(|left| left > WAIT_MAX);
             match result {
@@ -94,6 +84,11 @@ impl<'a> Wait<'a> {
             }
         }
     }
+}
+
+/// Whether a refusal reports a finished job. A cooldown can also follow an expiry or a restore.
+pub(crate) fn is_done(refusal: &Problem) -> bool {
+    refusal.code == Code::Cooldown && refusal.end.as_ref().is_some_and(|end| end.why == "released")
 }
 
 /// Whether an acquire with the timeout [`WAIT_MAX`] has failed only because that has passed.

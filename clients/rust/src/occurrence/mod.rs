@@ -15,7 +15,6 @@
 
 mod at_most_once;
 mod options;
-mod other_unit;
 mod verdict;
 
 use std::time::Duration;
@@ -29,14 +28,13 @@ use crate::clock::millis;
 use crate::job::cancellation::Cause;
 use crate::job::reporter::Reporter;
 use crate::job::time_limit::TimeLimit;
-use crate::job::wait::{Wait, Waiter};
+use crate::job::wait::{Wait, is_done};
 use crate::job::{Attempt, release};
-use crate::period::is_done;
 use crate::retry::Retry;
 use crate::warning::warn;
-use crate::{Acquire, Error, Guard, Job, JobEnd, LossReason, Once, Session, TimeUnit, Unknown};
+use crate::{Acquire, Error, Guard, Job, JobEnd, LossReason, Once, Session, Unknown};
 
-/// The default of [`OnceOptions::remember`] for [`Session::once_for`].
+/// The default of [`OnceOptions::remember`].
 const REMEMBER_DEFAULT: Duration = Duration::from_hours(30 * 24);
 
 /// The outcome of one try to start the job.
@@ -51,22 +49,6 @@ enum Start {
 }
 
 impl Session {
-    /// Like [`Session::once_for`], with the [key](TimeUnit::current_key) of the current day, week,
-    /// month or interval. Without a timeout, the call waits for one unit. It also has the error of
-    /// [`OnceOptions::for_unit`].
-    ///
-    /// Prefer [`Session::schedule`], which does not guess the occurrence from the time of the call.
-    pub async fn once_each(
-        &self,
-        acquire: Acquire,
-        unit: TimeUnit,
-        options: OnceOptions,
-    ) -> Result<Once, Error> {
-        let acquire = Acquire { timeout: acquire.timeout.or(Some(unit.length())), ..acquire };
-        let options = options.for_unit(unit)?;
-        self.once_for(acquire, &unit.current_key(), options).await
-    }
-
     /// Waits until the occurrence `key` of a job is either due for this program, or done. The job
     /// must be idempotent, unless it runs [at most once](OnceOptions::at_most_once): if this
     /// program crashes before [`Job::finish`] succeeds, another one runs it.
@@ -85,30 +67,19 @@ impl Session {
     /// | `bad_ttl` | `remember` exceeds the namespace's limit for a cooldown |
     /// | `version` | the cluster version is below 3 |
     /// | `still_held` | another run has outlasted the timeout |
-    /// | `cooldown` | the job's own lease is in a cooldown, as [`Session::once`] leaves one |
+    /// | `cooldown` | the job's own lease is in a cooldown |
     /// | `lost` | a lease was lost before the job could start, and the timeout has passed |
     ///
     /// With `at_most_once`, also see [`Error::may_count_as_done`].
     pub async fn once_for(&self, acquire: Acquire, key: &str, options: OnceOptions) -> Result<Once, Error> {
-        self.once_in(None, acquire, key, options).await
-    }
-
-    /// Like [`Session::once_for`], and reports the schedule of `plan`.
-    #[doc(hidden)]
-    pub async fn once_in(
-        &self,
-        plan: Option<&wire::SchedulePlan>,
-        acquire: Acquire,
-        key: &str,
-        options: OnceOptions,
-    ) -> Result<Once, Error> {
-        self.once_if_permitted(None, plan, acquire, key, options)
+        self.once_if_permitted(None, None, acquire, key, options)
             .await?
             .map_err(|_| crate::session::unexpected())
     }
 
-    /// Like [`Session::once_in`], and asks whether `runner` may start. If that repeats, its wait for
-    /// the marker ends with the verdict `running`, not with an error. Only for the `tenure` command.
+    /// Like [`Session::once_for`]. It also reports the schedule of `plan`, and asks whether `runner`
+    /// may start. If that repeats, its wait for the marker ends with the verdict `running`, not with
+    /// an error. Only for the `tenure` command.
     #[doc(hidden)]
     pub async fn once_if_permitted(
         &self,
@@ -137,13 +108,7 @@ impl Session {
         loop {
             match request.try_to_start().await? {
                 Start::Due(job) => return Ok(Ok(Once::Due(job))),
-                Start::Done(refusal) => {
-                    if let Some(unit) = options.unit {
-                        other_unit::warn_if_reported(self, &request.welcome, &request.acquire, unit, key)
-                            .await;
-                    }
-                    return Ok(Ok(Once::Done(refusal)));
-                }
+                Start::Done(refusal) => return Ok(Ok(Once::Done(refusal))),
                 Start::Declined(verdict) => return Ok(Err(verdict)),
                 Start::Interrupted if request.wait.left() == Some(Duration::ZERO) => break,
                 Start::Interrupted => {}
@@ -176,7 +141,7 @@ struct Request<'a> {
 impl Request<'_> {
     /// After an interruption, dropping the guards releases what is left.
     async fn try_to_start(&self) -> Result<Start, Error> {
-        let marker = match self.wait.hold(&self.marker, Waiter::Call).await {
+        let marker = match self.wait.hold(&self.marker).await {
             Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Start::Done(refusal)),
             Err(error) if self.repeats() && is_still_held(&error) => {
                 return Ok(Start::Declined(verdict::local("running")));
@@ -186,7 +151,7 @@ impl Request<'_> {
         let result = tokio::select! {
             biased;
             _ = marker.until_ending() => return Ok(Start::Interrupted),
-            result = self.wait.hold(&self.acquire, Waiter::Call) => result,
+            result = self.wait.hold(&self.acquire) => result,
         };
         let guard = match result {
             Ok(guard) => guard,
@@ -249,12 +214,12 @@ impl Request<'_> {
         if let Some(marker) = attempt.marker.take_if(|_| self.options.at_most_once)
             && let Err(error) = at_most_once::mark_as_done(&marker, &guard, self.key, self.remember).await
         {
-            let job = Job::occurrence(guard, attempt, self.options.margin);
+            let job = Job::new(guard, attempt, self.options.margin);
             let _ = job.end_with_reason(JobEnd::TERMINATED, Some("start not confirmed".to_owned())).await;
             return Err(error);
         }
         attempt.max_time = self.options.max_time.map(|limit| TimeLimit::start(&guard, self.key, limit));
-        Ok(Start::Due(Job::occurrence(guard, attempt, self.options.margin)))
+        Ok(Start::Due(Job::new(guard, attempt, self.options.margin)))
     }
 
     /// What all reports of this call have in common.
@@ -262,7 +227,6 @@ impl Request<'_> {
         let mut subject = ReportAttempt::default();
         subject.max_time_ms = self.options.max_time.map(millis);
         subject.attempts = self.runner.and_then(|runner| runner.attempts);
-        subject.once_each = self.options.unit.is_some();
         *subject.report = wire::Report {
             name: self.acquire.name.clone(),
             occurrence: self.key.to_owned(),
@@ -278,9 +242,8 @@ impl Request<'_> {
         match error {
             Error::Refused(problem) if is_done(&problem) => {
                 let message = format!(
-                    "lease {} is in a cooldown for another {}, as --once-per (`once`) leaves one. Occurrence \
-                     {} was not run; use only one kind of job for each name, and revoke that lease with the \
-                     option `now` to end its cooldown",
+                    "lease {} was released with a cooldown, which lasts for another {}. Occurrence {} was not \
+                     run; to end the cooldown, revoke that lease with the option `now`",
                     Quoted(&self.acquire.name),
                     Span(problem.remaining_ms.unwrap_or_default()),
                     Quoted(self.key),

@@ -7,26 +7,22 @@ use api::wire::{self, Code, Problem, Span};
 
 use crate::clock::millis;
 use crate::stop_margin::StopMargin;
-use crate::{Error, TimeUnit, normalized, warning};
+use crate::{Error, normalized};
 
 const REMEMBER_MIN: Duration = Duration::from_secs(1);
 const REMEMBER_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOWN_MAX.as_millis());
 
-/// The options of [`Session::once_each`](crate::Session::once_each) and
-/// [`Session::once_for`](crate::Session::once_for).
+/// The options of [`Session::once_for`](crate::Session::once_for).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OnceOptions {
     pub(super) remember: Option<Duration>,
     pub(crate) at_most_once: bool,
-    /// The unit from which the key was derived, if it was.
-    pub(super) unit: Option<TimeUnit>,
     pub(super) margin: StopMargin,
     pub(super) max_time: Option<Duration>,
 }
 
 impl OnceOptions {
-    /// How long the occurrence counts as done, from 1 s to 366 days. The default is ten units and
-    /// at least an hour for `once_each`, and 30 days for `once_for`.
+    /// How long the occurrence counts as done, from 1 s to 366 days. The default is 30 days.
     #[must_use]
     pub fn remember(self, remember: impl Into<Option<Duration>>) -> OnceOptions {
         OnceOptions { remember: remember.into(), ..self }
@@ -44,30 +40,6 @@ impl OnceOptions {
     #[must_use]
     pub fn max_time(self, max_time: impl Into<Option<Duration>>) -> OnceOptions {
         OnceOptions { max_time: max_time.into(), ..self }
-    }
-
-    /// Adds the checks and the default `remember` of `once_each`, for a program that passes a key
-    /// of `unit` to `once_for`. Call it after the other options.
-    ///
-    /// # Errors
-    /// `bad_request`: the job runs at most once, and this machine cannot apply `TZ` to the key.
-    pub fn for_unit(self, unit: TimeUnit) -> Result<OnceOptions, Error> {
-        if self.at_most_once
-            && let Some(fault) = unit.zone_fault()
-        {
-            let message = format!("{fault}. The job must run at most once, so it was not started");
-            return Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("TZ")));
-        }
-        let remember = self.remember.unwrap_or(unit.default_remember());
-        if remember < unit.length() {
-            let length = Span(millis(unit.length()));
-            warning::warn_once(&format!(
-                "the option remember (--remember) is {}, which is shorter than the job's unit, so a later \
-                 start can run the same occurrence again; use at least {length}",
-                Span(millis(remember))
-            ));
-        }
-        Ok(OnceOptions { remember: Some(remember), unit: Some(unit), ..self })
     }
 
     /// If no extend succeeds, [cancels](crate::Job::cancelled) the job this long before its

@@ -13,7 +13,7 @@ use crate::machine::steps::{Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::stop_margin::StopMargin;
 use crate::validity::Validity;
-use crate::{Clock, Error, Grant, Guard, Guards, Instant, Job, LossReason, Period, Session, Term};
+use crate::{Clock, Error, Grant, Guard, Guards, Instant, Job, LossReason, Session, Term};
 
 const TTL_MS: u64 = api::rules::TTL_DEFAULT.as_millis();
 
@@ -67,13 +67,7 @@ impl FakeLease {
         Term::new(self.guard(), StopMargin::default())
     }
 
-    /// A job that is due, as [`Session::once`] returns it.
-    pub fn job(&self, period: Period) -> Job {
-        Job::periodic(self.guard(), period)
-    }
-
-    /// A job that is due, as [`Session::once_each`] and [`Session::once_for`] return it. It has no
-    /// marker.
+    /// A job that is due, as [`Session::once_for`] returns it. It has no marker.
     pub fn occurrence(&self, key: impl Into<String>) -> Job {
         let attempt = Attempt {
             key: key.into(),
@@ -82,7 +76,7 @@ impl FakeLease {
             reporter: None,
             max_time: None,
         };
-        Job::occurrence(self.guard(), attempt, StopMargin::default())
+        Job::new(self.guard(), attempt, StopMargin::default())
     }
 
     /// The guards of several leases, as [`Session::hold_all`] returns them.

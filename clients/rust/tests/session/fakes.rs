@@ -1,15 +1,13 @@
 //! The fake lease of the test kit behaves like a real one.
 
-use std::time::Duration;
-
 use futures_util::FutureExt as _;
 use tenure_client::testing::FakeLease;
-use tenure_client::{Code, Error, Period};
+use tenure_client::{Code, Error};
 
 #[tokio::test]
 async fn fake_guard_records_its_value_and_release() {
     let lease = FakeLease::new("job", 7);
-    let job = lease.job(Period::new(Duration::from_secs(60)).unwrap());
+    let job = lease.occurrence("k");
     assert!(job.is_held() && job.token() == 7 && !lease.is_released());
     job.set_value("phase 2").await.unwrap();
     job.finish().await.unwrap();

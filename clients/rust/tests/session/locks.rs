@@ -1,4 +1,4 @@
-//! Jobs that run once a period, pools, lease sets and values.
+//! Jobs, pools, lease sets and values.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -7,11 +7,12 @@ use api::calls::{Call, Reply};
 use api::wire::{self, Code, Problem};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
-use tenure_client::{
-    Acquire, Error, Guard, Job, LeaseSet, Once, OnceOptions, Options, Period, Session, Unavailable,
-};
+use tenure_client::{Acquire, Error, Guard, Job, LeaseSet, Once, OnceOptions, Options, Session, Unavailable};
 
 use crate::member::*;
+
+const MARKER: &str = "a/for/k";
+const REMEMBER_MS: u64 = 100_000;
 
 fn acquire() -> Acquire {
     Acquire { ttl: Duration::from_secs(600), ..Acquire::new("a", "h") }
@@ -31,7 +32,9 @@ fn released(token: u64) -> Reply {
 }
 
 fn welcome() -> Reply {
-    reply(json!({"welcome": {"version": 1, "server": "test", "cluster": "c", "member": "1"}}))
+    reply(
+        json!({"welcome": {"version": 1, "server": "test", "cluster": "c", "member": "1", "cluster_version": 13}}),
+    )
 }
 
 fn cooldown(why: &str, remaining_ms: u64) -> Reply {
@@ -59,56 +62,77 @@ async fn exchange<T>(peer: &mut Peer, work: impl Future<Output = T>, replies: &[
     })
 }
 
-async fn once(session: &Session, period_s: u64, timeout: Option<Duration>) -> Result<Once, Error> {
-    session.once(Acquire { timeout, ..acquire() }, Period::new(Duration::from_secs(period_s)).unwrap()).await
+/// Runs `work` while the member accepts every call. Returns its output and the calls.
+async fn accept_all<T>(peer: &mut Peer, work: impl Future<Output = T>) -> (T, Vec<Call>) {
+    let token_of = |name: &str| if name == MARKER { 4 } else { 5 };
+    let mut calls = Vec::new();
+    let member = async {
+        while let Some(frame) = peer.frame().await {
+            let reply = match &frame.call {
+                Call::Hello(_) => welcome(),
+                Call::Get(get) => lease(&get.name),
+                Call::Acquire(it) => Reply::Granted(grant(&it.name, token_of(&it.name))),
+                Call::Extend(it) => Reply::Granted(grant(&it.name, it.token)),
+                Call::Release(it) => released(it.token),
+                Call::ReportAttempt(_) => Reply::Done,
+                call => panic!("unexpected call: {call:?}"),
+            };
+            calls.push(frame.call);
+            peer.reply(frame.id, reply).await;
+        }
+        std::future::pending().await
+    };
+    let output = tokio::select! { biased; output = in_time(work) => output, never = member => never };
+    (output, calls)
+}
+
+/// The name and the cooldown of each release.
+fn releases(calls: &[Call]) -> Vec<(&str, Option<u64>)> {
+    let releases = calls.iter().filter_map(|call| if let Call::Release(it) = call { Some(it) } else { None });
+    releases.map(|it| (it.name.as_str(), it.cooldown_ms)).collect()
+}
+
+fn job_options() -> OnceOptions {
+    OnceOptions::default().remember(Duration::from_millis(REMEMBER_MS))
+}
+
+async fn once(session: &Session, timeout: Option<Duration>) -> Result<Once, Error> {
+    session.once_for(Acquire { timeout, ..acquire() }, "k", job_options()).await
+}
+
+async fn due_job(session: &Session, peer: &mut Peer, margin_s: u64) -> Job {
+    let options = job_options().stop_margin(Duration::from_secs(margin_s));
+    let (started, _) = accept_all(peer, session.once_for(acquire(), "k", options)).await;
+    let Ok(Once::Due(job)) = started else { panic!("{started:?}") };
+    job
 }
 
 #[tokio::test]
 async fn finished_job_starts_a_cooldown_and_dropped_job_does_not() {
-    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    for (token, cooldown_ms) in [(5, Some(87_000)), (6, None)] {
-        let run = async {
-            let Ok(Once::Due(job)) = once(&session, 100, None).await else { panic!() };
-            clock.pass(Duration::from_secs(3));
-            if cooldown_ms.is_some() {
-                job.finish().await.unwrap();
-            }
-        };
-        let ((), calls) = exchange(
-            &mut peer,
-            run,
-            &[welcome(), Reply::Granted(grant("a", token)), lease("a"), released(token)],
-        )
-        .await;
-        let [Call::Hello(hello), Call::Acquire(acquire), Call::Get(_), Call::Release(release)] = &calls[..]
-        else {
-            panic!("{calls:?}")
-        };
-        assert_eq!(
-            (hello.needs, acquire.timeout_ms, release.cooldown_ms),
-            (Some(3), Some(90_000), cooldown_ms)
-        );
-    }
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let job = due_job(&session, &mut peer, 0).await;
+    let (result, calls) = accept_all(&mut peer, job.finish()).await;
+    assert_eq!((result, releases(&calls)), (Ok(()), vec![(MARKER, Some(REMEMBER_MS)), ("a", None)]));
+
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    drop(due_job(&session, &mut peer, 0).await);
+    let ((), calls) = exchange(&mut peer, async {}, &[Reply::Done, released(4), released(5)]).await;
+    assert_eq!(releases(&calls), [(MARKER, None), ("a", None)]);
 }
 
 #[tokio::test]
-async fn job_is_not_started_unless_its_period_is_within_the_limit() {
+async fn job_is_not_started_unless_its_cooldown_is_within_the_limit() {
     let limited = |limit| {
         let Reply::Lease(lease) = lease("a") else { panic!() };
         Reply::Lease(Box::new(wire::Lease { release_cooldown_ms_max: Some(limit), ..*lease }))
     };
-    for (read, expected) in [
-        (limited(100_000), None),
-        (limited(99_999), Some(Code::BadTtl)),
-        (no(Code::Forbidden), Some(Code::Forbidden)),
-    ] {
-        let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-        let run = async { once(&session, 100, None).await.map(drop) };
-        let replies = [welcome(), Reply::Granted(grant("a", 5)), read, released(5)];
-        let (result, calls) = exchange(&mut peer, run, &replies).await;
-        assert_eq!(result.is_err().then(|| code(result)), expected);
-        assert!(matches!(&calls[3], Call::Release(it) if it.cooldown_ms.is_none()));
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    for (read, expected) in [(limited(REMEMBER_MS - 1), Code::BadTtl), (no(Code::Forbidden), Code::Forbidden)]
+    {
+        assert_eq!(code(exchange(&mut peer, once(&session, None), &[welcome(), read]).await.0), expected);
     }
+    let replies = [welcome(), limited(REMEMBER_MS), cooldown("released", 1)];
+    assert!(matches!(exchange(&mut peer, once(&session, None), &replies).await.0, Ok(Once::Done(_))));
 }
 
 #[tokio::test]
@@ -130,52 +154,18 @@ async fn refused_cooldown_is_reported_after_a_plain_release() {
 #[tokio::test]
 async fn job_that_outlasts_the_close_records_its_success() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), Reply::Granted(grant("a", 5)), lease("a")];
-    let (started, _) = exchange(&mut peer, once(&session, 100, None), &replies).await;
-    let Ok(Once::Due(job)) = started else { panic!("{started:?}") };
+    let job = due_job(&session, &mut peer, 0).await;
     session.clone().close().await;
     let refused = session.hold(Acquire::new("b", "h")).await;
     assert!(matches!(refused, Err(Error::Unavailable(Unavailable::Closed))), "{refused:?}");
-    let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
+    let (result, calls) = accept_all(&mut peer, job.finish()).await;
     assert!(result.is_ok(), "{result:?}");
-    assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms.is_some()), "{calls:?}");
+    assert_eq!(releases(&calls), [(MARKER, Some(REMEMBER_MS)), ("a", None)]);
     assert!(peer.frame().await.is_none(), "the session then closes");
 }
 
 #[tokio::test]
-async fn old_cluster_is_refused_before_the_job() {
-    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    for refusal in [Code::Version, Code::BadRequest] {
-        assert_eq!(
-            code(exchange(&mut peer, once(&session, 100, None), &[no(refusal)]).await.0),
-            Code::Version
-        );
-    }
-}
-
-#[tokio::test]
-async fn once_waits_only_for_the_last_tenth() {
-    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), cooldown("released", 100), cooldown("released", 101)];
-    let (result, _) = exchange(&mut peer, once(&session, 1, None), &replies).await;
-    assert!(matches!(result, Ok(Once::Done(refusal)) if refusal.remaining_ms == Some(101)));
-}
-
-#[tokio::test]
-async fn waiter_is_done_however_little_cooldown_remains() {
-    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let member = async {
-        exchange(&mut peer, async {}, &[welcome()]).await;
-        let (id, _) = peer.call().await;
-        clock.pass(Duration::from_secs(85));
-        peer.reply(id, cooldown("released", 5_000)).await;
-    };
-    let (result, ()) = in_time(async { tokio::join!(once(&session, 100, None), member) }).await;
-    assert!(matches!(result, Ok(Once::Done(_))));
-}
-
-#[tokio::test]
-async fn once_waits_for_the_cluster_beyond_the_deadline() {
+async fn job_waits_for_the_cluster_beyond_the_deadline() {
     let member = Member::start().await;
     let deadline = Duration::from_millis(50);
     let session = Session::open(Options { deadline, ..options(vec![member.endpoint()]) }).unwrap();
@@ -183,21 +173,11 @@ async fn once_waits_for_the_cluster_beyond_the_deadline() {
         // This read starts after `once`, so the deadline of that call has passed too.
         session.get("default", "a").await.unwrap_err();
         let mut peer = member.accept().await;
-        exchange(&mut peer, async {}, &[welcome(), cooldown("released", 50_000)]).await;
+        exchange(&mut peer, async {}, &[welcome(), lease("a"), cooldown("released", 50_000)]).await;
         std::future::pending().await
     };
-    let result =
-        tokio::select! { biased; result = once(&session, 100, None) => result, never = member => never };
+    let result = tokio::select! { biased; result = once(&session, None) => result, never = member => never };
     assert!(matches!(result, Ok(Once::Done(_))), "{result:?}");
-}
-
-async fn due_job(session: &Session, peer: &mut Peer, margin_s: u64) -> Job {
-    let period = Period::new(Duration::from_secs(1_000)).unwrap().stop_margin(Duration::from_secs(margin_s));
-    let replies = [welcome(), Reply::Granted(grant("a", 5)), lease("a")];
-    let Ok(Once::Due(job)) = exchange(peer, session.once(acquire(), period), &replies).await.0 else {
-        panic!()
-    };
-    job
 }
 
 #[tokio::test]
@@ -206,8 +186,12 @@ async fn job_that_has_seen_its_loss_is_no_success() {
     let job = due_job(&session, &mut peer, 0).await;
     clock.pass(Duration::from_secs(600));
     job.lost().await;
-    let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
-    assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms.is_none()), "{calls:?}");
+    let (result, calls) = accept_all(&mut peer, job.finish()).await;
+    assert!(releases(&calls).iter().all(|(_, cooldown_ms)| cooldown_ms.is_none()), "{calls:?}");
+    let Some(Call::ReportAttempt(end)) = calls.iter().find(|it| matches!(it, Call::ReportAttempt(_))) else {
+        panic!("{calls:?}")
+    };
+    assert_eq!(end.report.outcome.as_deref(), Some("terminated"));
     assert_eq!(code(result), Code::Lost);
 }
 
@@ -224,7 +208,7 @@ async fn job_that_has_polled_its_loss_is_no_success() {
         assert!(may_continue(&job, &session) && !job.is_cancelled());
         clock.pass(Duration::from_secs(600));
         assert!(!may_continue(&job, &session));
-        assert_eq!(code(exchange(&mut peer, job.finish(), &[released(5)]).await.0), Code::Lost);
+        assert_eq!(code(accept_all(&mut peer, job.finish()).await.0), Code::Lost);
     }
 }
 
@@ -233,15 +217,13 @@ async fn occurrence_does_not_start_within_its_margin() {
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let session = session.with_deadline(Duration::from_secs(600));
     let options = OnceOptions::default().at_most_once(true).stop_margin(Duration::from_secs(300));
-    let Reply::Welcome(mut welcome) = welcome() else { panic!() };
-    welcome.cluster_version = Some(wire::JOBS_CLUSTER_VERSION);
     let script = async {
-        exchange(&mut peer, async {}, &[Reply::Welcome(welcome), lease("a")]).await;
+        exchange(&mut peer, async {}, &[welcome(), lease("a")]).await;
         peer.grant(5).await;
         peer.grant(6).await;
-        let (report, Call::Report(_)) = peer.call().await else { panic!("no report") };
+        let (report, Call::ReportAttempt(_)) = peer.call().await else { panic!("no report") };
         clock.pass(Duration::from_secs(300));
-        peer.reply(report, no(Code::NotFound)).await;
+        peer.reply(report, Reply::Done).await;
         loop {
             if let Call::Release(release) = peer.call().await.1 {
                 break release;
@@ -265,12 +247,15 @@ async fn margin_cancels_a_held_job_for_good() {
     assert!(job.is_cancelled() && job.is_held());
     // This wakes the session, which then extends.
     session.keep(job.grant());
-    peer.grant(5).await;
-    peer.ping().await;
-    assert!(job.remaining() > Duration::from_secs(500));
+    accept_all(&mut peer, async {
+        while job.remaining() <= Duration::from_secs(500) {
+            tokio::task::yield_now().await;
+        }
+    })
+    .await;
     assert!(pending.now_or_never().is_some());
     in_time(job.until_ending()).await;
-    assert_eq!(code(exchange(&mut peer, job.finish(), &[released(5)]).await.0), Code::Lost);
+    assert_eq!(code(accept_all(&mut peer, job.finish()).await.0), Code::Lost);
 }
 
 #[tokio::test]
@@ -279,28 +264,30 @@ async fn noticed_loss_does_not_release_a_job_before_its_cooldown() {
     let job = due_job(&session, &mut peer, 0).await;
     clock.pass(Duration::from_secs(600));
     Guard::lost(&job).await;
-    let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
-    assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms == Some(300_000)), "{calls:?}");
+    job.marker().unwrap().lost().await;
+    let (result, calls) = accept_all(&mut peer, job.finish()).await;
+    assert_eq!(releases(&calls)[0], (MARKER, Some(REMEMBER_MS)));
     result.unwrap();
 }
 
 #[tokio::test]
-async fn job_is_not_done_after_an_expiry_or_just_before_it_is_due() {
+async fn job_is_not_done_after_an_expiry() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    for refusal in [cooldown("expired", 50_000), cooldown("released", 100)] {
-        let (result, calls) =
-            exchange(&mut peer, once(&session, 100, Some(Duration::ZERO)), &[welcome(), refusal]).await;
-        assert!(code(result) == Code::Cooldown && matches!(calls[1], Call::Claim(_)));
-    }
+    let replies = [welcome(), lease("a"), cooldown("expired", 50_000)];
+    let (result, calls) = exchange(&mut peer, once(&session, Some(Duration::ZERO)), &replies).await;
+    assert!(code(result) == Code::Cooldown && matches!(calls.last(), Some(Call::Claim(_))));
 }
 
 #[tokio::test]
-async fn long_period_waits_one_day_at_a_time() {
+async fn long_timeout_waits_one_day_at_a_time() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), no(Code::StillHeld), Reply::Granted(grant("a", 5)), lease("a")];
-    let (result, calls) = exchange(&mut peer, once(&session, 7 * 86_400, None), &replies).await;
-    assert!(matches!(result, Ok(Once::Due(_))));
-    assert!(matches!(&calls[1], Call::Acquire(it) if it.timeout_ms == Some(86_400_000)));
+    let replies = [welcome(), lease("a"), no(Code::StillHeld), cooldown("released", 50_000)];
+    let (result, calls) =
+        exchange(&mut peer, once(&session, Some(Duration::from_hours(7 * 24))), &replies).await;
+    assert!(matches!(result, Ok(Once::Done(_))));
+    assert!(
+        matches!(&calls[..], [.., Call::Acquire(it), Call::Acquire(_)] if it.timeout_ms == Some(86_400_000))
+    );
 }
 
 #[tokio::test]

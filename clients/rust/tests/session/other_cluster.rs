@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::wire::Watching;
-use tenure_client::{Acquire, ClusterBinding, Endpoint, Error, LeaseSet, Period, Session, Term, Watch};
+use tenure_client::{Acquire, ClusterBinding, Endpoint, Error, LeaseSet, OnceOptions, Session, Term, Watch};
 
 use crate::member::*;
 
@@ -51,7 +51,7 @@ async fn every_waiting_call_is_refused() {
             session.hold_queued(acquire()).await.unwrap_err(),
             session.hold_slot(acquire(), 2).await.unwrap_err(),
             session.hold_all(LeaseSet::new(["a", "b"], "h")).await.unwrap_err().error,
-            session.once(acquire(), Period::new(Duration::from_secs(60)).unwrap()).await.unwrap_err(),
+            session.once_for(acquire(), "k", OnceOptions::default()).await.unwrap_err(),
             session.wait("default", "a", None, None).await.unwrap_err(),
             session.watch(Watch::default()).await.unwrap_err(),
             election.campaign().await.unwrap_err(),

@@ -13,7 +13,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use torture::history::{Answer, BeliefUpdate, Call, ClientKind, Doubt, Fact, Nanos};
 
-use super::lock::{Client, Mode, PERIOD, Request, TTL};
+use super::lock::{COOLDOWN, Client, Mode, Request, TTL};
 use crate::clock;
 use crate::recorder::Recorder;
 use crate::workload::leases;
@@ -113,8 +113,8 @@ impl Context {
         recorder.grants(&ops, grants.iter().map(|(lease, token)| (lease.as_str(), *token)));
         let from = clock::now();
         let (until, why) = self.observe(client, &mut guard, from + length.as_nanos() as Nanos);
-        // The job began after it was requested, and blocks its lease for 90 % of the period.
-        let job_blocks_until = asked + PERIOD.as_nanos() as Nanos / 10 * 9 - COOLDOWN_ROUNDING;
+        // The job began after it was requested, and its cooldown begins even later.
+        let job_blocks_until = asked + COOLDOWN.as_nanos() as Nanos - COOLDOWN_ROUNDING;
         let mut ops = Vec::new();
         for (lease, token) in grants {
             if let Some(until) = until {

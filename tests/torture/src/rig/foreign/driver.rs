@@ -14,7 +14,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use torture::history::{Answer, ClientKind};
 
-use super::lock::{Client, Mode, PERIOD, Request, TTL, Taken};
+use super::lock::{COOLDOWN, Client, Mode, Request, TTL, Taken};
 use super::processes::{Process, Processes};
 use crate::rig::command::{CommandError, run};
 use crate::rig::prerequisites::is_there;
@@ -84,8 +84,6 @@ fn command(processes: &Processes, kind: ClientKind) -> Command {
 
 /// A running driver. Several threads may have requests in flight.
 pub(super) struct Driver {
-    /// Without `once`, a job is a lock that is released with a cooldown.
-    has_once: bool,
     /// `None` once it is closed.
     input: Mutex<Option<ChildStdin>>,
     /// The open requests by id. `None` once the driver's output has ended.
@@ -113,8 +111,7 @@ impl Driver {
     ) -> io::Result<()> {
         let Process { pid, input, output } = processes.spawn(kind, &mut command(processes, kind))?;
         let (input, pending) = (Mutex::new(Some(input)), Mutex::new(Some(BTreeMap::new())));
-        let driver =
-            Driver { has_once: kind != ClientKind::Java, input, pending, requests: AtomicU64::new(1) };
+        let driver = Driver { input, pending, requests: AtomicU64::new(1) };
         let (worked, has_ended) = std::thread::scope(|scope| {
             scope.spawn(|| driver.read_responses(output));
             let worked = driver.ask(json!({"op": "ping"})).map(|_| work(&driver));
@@ -171,9 +168,6 @@ impl Client for Driver {
             Mode::Try => json!({"op": "claim", "name": name}),
             Mode::Wait if is_set => json!({"op": "all", "names": request.names}),
             Mode::Slot(slots) => json!({"op": "slot", "name": name, "slots": slots}),
-            Mode::Once if self.has_once => {
-                json!({"op": "once", "name": name, "period_ms": PERIOD.as_millis() as u64})
-            }
             Mode::Wait | Mode::Once => json!({"op": "acquire", "name": name}),
         };
         fields["holder"] = request.holder.as_str().into();
@@ -198,7 +192,7 @@ impl Client for Driver {
             Some((lease, token.as_str()?.parse().ok()?))
         };
         let grants: Option<Vec<_>> = request.names.iter().map(grant).collect();
-        let cooldown = (request.mode == Mode::Once && !self.has_once).then(|| PERIOD * 9 / 10);
+        let cooldown = (request.mode == Mode::Once).then_some(COOLDOWN);
         let taken = grants.zip(response["id"].as_u64().map(|id| Guard { id, is_set, cooldown }));
         taken
             .map(Ok)

@@ -10,7 +10,9 @@ use torture::history::Answer;
 pub(super) const TTL: Duration = Duration::from_secs(3);
 /// The period of a job. It is shorter than the ttl, so that a grant which is lost blocks the lease
 /// for at least as long as the job's cooldown would.
-pub(super) const PERIOD: Duration = Duration::from_secs(2);
+const PERIOD: Duration = Duration::from_secs(2);
+/// The cooldown after a job: 90 % of the period.
+pub(super) const COOLDOWN: Duration = Duration::from_millis(PERIOD.as_millis() as u64 / 10 * 9);
 
 /// How a client takes its leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +23,7 @@ pub(super) enum Mode {
     Wait,
     /// Waits for a slot of a pool of this size.
     Slot(u32),
-    /// Runs a job once a [`PERIOD`].
+    /// Runs a job once a [`PERIOD`]: waits for a lease, and releases it with [`COOLDOWN`].
     Once,
 }
 

@@ -5,11 +5,15 @@ use std::io::{self, BufRead as _, Write as _};
 
 use torture::history::{Answer, ClientKind};
 
-use super::lock::{Client, Mode, PERIOD, Request, TTL, Taken};
+use super::lock::{COOLDOWN, Client, Mode, Request, TTL, Taken};
 use super::processes::{Process, Processes};
 
 /// Prints `NAME… TOKEN…` on one line.
 const COMMAND: &str = "echo $TENURE_LEASES $TENURE_TOKENS; exec cat";
+/// The same for a job, which ends with a release with a cooldown. That is repeated in an outage,
+/// because `tenure run` would release without the cooldown. `$0` is the program.
+const JOB: &str = r#"echo $TENURE_LEASES $TENURE_TOKENS; cat
+    until "$0" release "$TENURE_LEASE" --token $TENURE_TOKEN --cooldown $1 >&2 || [ $? -lt 3 ]; do :; done"#;
 /// The exit code of `tenure run` for a wrong command line.
 const EXIT_USAGE: i32 = 2;
 
@@ -30,12 +34,15 @@ impl Client for Runner<'_> {
         command.args(["run", "--holder", &request.holder, "--ttl", &format!("{}ms", TTL.as_millis())]);
         command.args(["--timeout", &format!("{timeout}ms")]);
         command.args(request.value.iter().flat_map(|value| ["--value", value.as_str()]));
-        command.args(match request.mode {
-            Mode::Slot(slots) => Some(format!("--slots={slots}")),
-            Mode::Once => Some(format!("--once-per={}ms", PERIOD.as_millis())),
-            Mode::Try | Mode::Wait => None,
-        });
-        command.args(&request.names).args(["--", "sh", "-c", COMMAND]);
+        if let Mode::Slot(slots) = request.mode {
+            command.arg(format!("--slots={slots}"));
+        }
+        command.args(&request.names).args(["--", "sh", "-c"]);
+        if request.mode == Mode::Once {
+            command.arg(JOB).arg(&self.0.tenure).arg(format!("{}ms", COOLDOWN.as_millis()));
+        } else {
+            command.arg(COMMAND);
+        }
         let mut process = self.0.spawn(ClientKind::Run, &mut command)?;
         let mut line = String::new();
         if process.output.read_line(&mut line)? == 0 {
