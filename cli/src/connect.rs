@@ -311,7 +311,7 @@ impl Failure {
             tenure_client::Error::Refused(problem) if is_other_cluster => {
                 Failure::unavailable(problem.message)
             }
-            tenure_client::Error::Refused(problem) => explain_old_server(problem).into(),
+            tenure_client::Error::Refused(problem) => problem.into(),
             tenure_client::Error::Unavailable(Unavailable::Answered(problem)) => problem.into(),
             tenure_client::Error::Unavailable(cause) => Failure::unavailable(cause.to_string()),
             tenure_client::Error::Unknown(Unknown { last: Some(problem), .. }) if is_other_cluster => {
@@ -320,23 +320,6 @@ impl Failure {
             tenure_client::Error::Unknown(outcome) => Failure::unknown(unknown(&outcome) + remedy),
         }
     }
-}
-
-/// If an old server rejected a field as unknown, returns a `version` error that names the
-/// unsupported flag.
-fn explain_old_server(problem: api::wire::Problem) -> api::wire::Problem {
-    let feature = match problem.field.as_deref().filter(|_| problem.code == api::wire::Code::BadRequest) {
-        Some("call.acquire.slots") => "--slots",
-        Some("call.claim.names") => "a claim of several leases",
-        Some("call.release.cooldown_ms") => "--cooldown",
-        Some("call.extend.value") => "--value in an extend",
-        _ => return problem,
-    };
-    let message = format!(
-        "the server is too old for {feature}. Nothing was done; install this release on every member, \
-         then run `tenure members upgrade`"
-    );
-    api::wire::Problem::new(api::wire::Code::Version, message)
 }
 
 /// Describes a call with an unknown outcome.

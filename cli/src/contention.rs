@@ -1,8 +1,8 @@
 //! The additional reads with which `get` and `list` show waiters and pools.
 //!
-//! Only the leader has the queues, and an old server cannot report them. So these reads never fail
-//! a command: after an error, or after half of `--patience`, the waiters are unknown. They avoid
-//! calls that the server is sure to refuse, because `tenure status` would count those as errors.
+//! Only the leader has the queues, so these reads never fail a command: after an error, or after
+//! half of `--patience`, the waiters are unknown. They avoid calls that the server is sure to
+//! refuse, because `tenure status` would count those as errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,8 +10,7 @@ use std::time::Duration;
 use api::calls::{Call, Reply};
 use api::rules::{PAGE_LEASES_MAX, slot_number};
 use api::wire::{
-    GetQueue, HeldSlot, Hello, JOBS_CLUSTER_VERSION, Lease, LeaseQueue, List, ListQueues, PoolQueue,
-    QueuedWaiter, Welcome,
+    GetQueue, HeldSlot, Hello, Lease, LeaseQueue, List, ListQueues, PoolQueue, QueuedWaiter, Welcome,
 };
 use serde::Serialize;
 use tenure_client::Session;
@@ -105,7 +104,7 @@ impl Reader<'_> {
         };
         let pool = match pool {
             Some(pool) => Some(pool.into()),
-            None if lease.held.is_none() => self.listed_pool(lease, is_stale, queue.is_some()).await,
+            None if lease.held.is_none() && queue.is_none() => self.listed_pool(lease, is_stale).await,
             None => None,
         };
         LeaseContention { queue, pool }
@@ -125,9 +124,7 @@ impl Reader<'_> {
 
     /// Counts the waiters of the leases that `list` selects.
     pub(crate) async fn counts(&self, list: &List) -> WaiterCounts {
-        // The list of queues came with the reports of jobs.
-        let lists_queues = |welcome: Welcome| welcome.cluster_version_max >= Some(JOBS_CLUSTER_VERSION);
-        if list.stale || !self.welcome().await.is_some_and(lists_queues) {
+        if list.stale {
             return WaiterCounts::default();
         }
         let prefix = list.prefix.as_deref().map(|prefix| with_pool(prefix).to_owned());
@@ -142,24 +139,16 @@ impl Reader<'_> {
         WaiterCounts { counts: counts.collect(), is_complete }
     }
 
-    /// Whether the leader may be too old to report the queues of pools.
-    pub(crate) async fn may_omit_pools(&self) -> bool {
-        self.welcome().await.is_some_and(|welcome| !reports_pools(&welcome))
-    }
-
     async fn queue(&self, lease: &Lease, limit: u64) -> Option<LeaseQueue> {
         let (namespace, name) = (lease.namespace.clone(), lease.name.clone());
         let call = Call::Queue(GetQueue { namespace, name, limit: Some(limit) });
         if let Reply::Queue(queue) = self.read(call).await? { Some(queue) } else { None }
     }
 
-    /// Finds a pool that the leader has not reported, by a list of its slots.
-    async fn listed_pool(&self, lease: &Lease, stale: bool, is_queue_read: bool) -> Option<Pool> {
+    /// Finds a pool by a list of its slots, if the leader's queues are unknown.
+    async fn listed_pool(&self, lease: &Lease, stale: bool) -> Option<Pool> {
         // Only a unit's credential names a holder, and a unit may not list.
-        let welcome = self.welcome().await.filter(|welcome| welcome.holder.is_none())?;
-        if is_queue_read && reports_pools(&welcome) {
-            return None;
-        }
+        self.welcome().await.filter(|welcome| welcome.holder.is_none())?;
         let (namespace, prefix) = (Some(lease.namespace.clone()), Some(format!("{}/", lease.name)));
         let call = Call::List(List { namespace, prefix, stale, limit: Some(LIMIT_MAX), ..List::default() });
         let Reply::Page(page) = self.read(call).await? else { return None };
@@ -181,11 +170,6 @@ impl Reader<'_> {
         let left = self.deadline.checked_duration_since(Instant::now())?;
         self.session.execute(call, left).await.ok()
     }
-}
-
-/// Whether every member, and thus the leader, reports the queues of pools.
-fn reports_pools(welcome: &Welcome) -> bool {
-    welcome.cluster_version >= Some(JOBS_CLUSTER_VERSION)
 }
 
 /// The pool and the number of a slot with this name.

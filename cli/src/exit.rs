@@ -17,7 +17,7 @@ use std::fmt;
 use std::process::ExitCode;
 
 use api::rules::{EscapedText, Quoted};
-use api::wire::{Code, Kind};
+use api::wire::Kind;
 use nix::sys::signal::{SigSet, Signal, raise};
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -136,18 +136,6 @@ impl Failure {
             problem.message.clone_from(&self.message);
         }
         self
-    }
-
-    /// Explains the failure of a valid call that an old server does not know.
-    pub(crate) fn of_new_command(self, command: &str) -> Failure {
-        if ![Code::BadRequest, Code::NotFound].iter().any(|code| code.as_str() == self.code) {
-            return self;
-        }
-        let message = format!(
-            "the server is too old for {command}; install this release on every member, then run \
-             `tenure members upgrade`"
-        );
-        api::wire::Problem::new(Code::Version, message).into()
     }
 
     /// The output for `--json`, in the format of an HTTP error body.

@@ -84,13 +84,8 @@ pub(crate) fn describe_queue(lease: &Lease, slots: Option<u32>) -> String {
 pub(crate) fn describe_holder(lease: &Lease) -> String {
     match (&lease.held, &lease.cooldown) {
         (Some(held), _) => {
-            let since = match (held.held_for_ms, &lease.last_end) {
-                (Some(held_for), _) => format!(" for {} so far", format_seconds(held_for)),
-                // Before cluster version 3, a grant has no start time. The end of the previous
-                // grant gives an upper bound on its age.
-                (None, Some(end)) => format!(" for at most {} so far", format_seconds(end.ago_ms)),
-                (None, None) => String::new(),
-            };
+            let since = held.held_for_ms.map(|held_for| format!(" for {} so far", format_seconds(held_for)));
+            let since = since.unwrap_or_default();
             let unless =
                 if held.ending.is_some() { ", because it was revoked" } else { " unless it is extended" };
             format!(

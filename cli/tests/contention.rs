@@ -106,7 +106,7 @@ fn pool_is_shown_while_its_first_slot_is_free() {
     assert_eq!(note(&["get", "gp"]), "found no such lease in namespace \"default\"\n");
 }
 
-/// Relays sessions to `node`, but answers the newer reads with `reply`, or else not at all.
+/// Relays sessions to `node`, but answers the reads of queues with `reply`, or else not at all.
 fn relay_without_queues(node: &Server, reply: Option<Value>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (address, member) = (listener.local_addr().unwrap(), node.clients());
@@ -117,11 +117,9 @@ fn relay_without_queues(node: &Server, reply: Option<Value>) -> String {
             while let Ok(message) = client.read() {
                 let Message::Text(text) = message else { continue };
                 let frame: Value = serde_json::from_str(&text).unwrap();
-                let is_new = ["queue", "queues", "jobs", "job_records"]
-                    .iter()
-                    .any(|call| frame["call"].get(call).is_some());
+                let reads_queues = ["queue", "queues"].iter().any(|call| frame["call"].get(call).is_some());
                 let response = match &reply {
-                    _ if !is_new => member.ask(&text),
+                    _ if !reads_queues => member.ask(&text),
                     Some(reply) => json!({"id": frame["id"], "reply": reply}),
                     None => continue,
                 };
@@ -158,13 +156,8 @@ mod slow {
     #[test]
     fn get_and_list_work_if_queues_cannot_be_read() {
         let node = busy_node();
-        let unknown_call = json!({"error": {"code": "bad_request", "message": "unknown variant"}});
-        let old = relay_without_queues(&node, Some(unknown_call));
-        for command in [&["queue"][..], &["queue", "db"], &["jobs"]] {
-            let stderr = node.fails(&[command, &["--endpoints", &old]].concat(), 1);
-            assert!(stderr.starts_with("error[version]: the server is too old"), "{stderr}");
-        }
-        for endpoint in [old, relay_without_queues(&node, None)] {
+        let refusal = json!({"error": {"code": "forbidden", "message": "simulated"}});
+        for endpoint in [relay_without_queues(&node, Some(refusal)), relay_without_queues(&node, None)] {
             for command in [["get", "db"], ["list", "--prefix=db"]] {
                 let row = node.done(&[&command[..], &["--waiters", "--endpoints", &endpoint]].concat());
                 assert_eq!(columns(&row, &[2, 6]), ["alice -"]);

@@ -36,8 +36,7 @@ pub(crate) struct Activity {
 
 pub(crate) fn activity(args: &Activity) -> Result<Exit, Failure> {
     let fields = [("namespace", args.namespace.as_ref()), ("application", args.name.as_ref())];
-    let report = args.admin.cluster.get("/v1/activity", &fields);
-    let report: ActivityReport = report.map_err(|failure| failure.of_new_command("`tenure activity`"))?;
+    let report: ActivityReport = args.admin.cluster.get("/v1/activity", &fields)?;
     let text = match (args.admin.json.format(), &args.name) {
         (Format::Json, _) => json_line(&report)?,
         (_, Some(_)) => report.applications.iter().map(view::details).collect::<Vec<_>>().join("\n"),

@@ -3,7 +3,6 @@
 
 use std::path::PathBuf;
 
-use api::wire::Code;
 use clap::{Args, Subcommand};
 use server::{
     FOLDER_DEFAULT, Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities,
@@ -126,7 +125,7 @@ fn check_members(cluster: &ClusterArgs, plan: &Retirement, is_managed: bool) -> 
     }
     let overview = match runtime()?.block_on(status::fetch(cluster)) {
         Ok(overview) => overview,
-        Err(failure) if failure.exit != Exit::Unavailable && failure.code != Code::NotFound.as_str() => {
+        Err(failure) if failure.exit != Exit::Unavailable => {
             say("Nothing was changed, because the members could not be checked; --force skips that check.");
             return Err(failure);
         }

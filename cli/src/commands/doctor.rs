@@ -95,11 +95,7 @@ fn row(finding: &Finding) -> Vec<String> {
 async fn fetch(cluster: &ClusterArgs) -> Result<Diagnostics, Failure> {
     let alternative = "run `tenure doctor --config FILE` on the member's machine";
     let body = cluster.download("/v1/diagnostics").await.map_err(|failure| {
-        if failure.code == api::wire::Code::NotFound.as_str() {
-            failure.with_message(format!(
-                "this member's version cannot check itself: upgrade it, or {alternative}"
-            ))
-        } else if failure.exit == Exit::Unavailable {
+        if failure.exit == Exit::Unavailable {
             let message = format!("{}; or {alternative}", failure.message);
             failure.with_message(message)
         } else {

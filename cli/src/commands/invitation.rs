@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::wire::{Code, InvitationChange, InvitationView, Invitations, Invitees};
+use api::wire::{InvitationChange, InvitationView, Invitations, Invitees};
 use input::duration::GoDuration;
 use serde_json::json;
 use server::{InvitationText, Secret};
@@ -87,14 +87,7 @@ fn row(view: &InvitationView) -> Vec<String> {
 }
 
 fn fetch(admin: &AdminArgs) -> Result<Invitations, Failure> {
-    let body = runtime()?.block_on(admin.cluster.download(PATH)).map_err(|failure| {
-        let is_old = failure.code == Code::NotFound.as_str();
-        if is_old {
-            failure.with_message("the member is too old for invitations: upgrade it, or give an ID")
-        } else {
-            failure
-        }
-    })?;
+    let body = runtime()?.block_on(admin.cluster.download(PATH))?;
     serde_json::from_slice(&body).map_err(|_| unexpected_reply())
 }
 

@@ -101,7 +101,7 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
     };
     runtime()?.block_on(async {
         let session = args.cluster.connect().await?;
-        let records = Records::open(&session, args.cluster.patience).await?;
+        let records = Records::new(&session, args.cluster.patience);
         match &args.name {
             Some(name) if args.run.is_some() => return control::run(args, records, name).await,
             Some(name) if args.pause || args.resume => return control::pause(args, records, name).await,

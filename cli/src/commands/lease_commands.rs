@@ -159,7 +159,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
 /// Adds the current holder to the message of a refused release.
 fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
     let knows_holder = failure.problem.as_ref().is_none_or(|problem| problem.holder.is_some());
-    if failure.exit != Exit::Refused || knows_holder || failure.code == api::wire::Code::Version.as_str() {
+    if failure.exit != Exit::Refused || knows_holder {
         return failure;
     }
     let get = Call::Get(api::wire::Get {

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use api::calls::{Call, Reply};
-use api::rules::OWN_TTL_SINCE;
 use api::rules::RELEASE_COOLDOWN_MAX;
-use api::wire::{ChangeNamespaces, Hello, NamespaceChange, Namespaces};
+use api::wire::{ChangeNamespaces, NamespaceChange, Namespaces};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, format_millis, print, say};
+use crate::output::{JsonFlag, format_millis, print};
 use crate::parse;
 
 /// List and change the limits of namespaces.
@@ -29,7 +28,7 @@ enum Command {
         admin: AdminArgs,
     },
     /// Change a namespace's limits. Omitted limits keep their values. Existing grants keep their
-    /// ttl, from cluster version 8 on. A waiter with a ttl outside the new limits is refused.
+    /// ttl. A waiter with a ttl outside the new limits is refused.
     Set {
         /// The namespace to change.
         #[arg(value_parser = parse::namespace())]
@@ -76,9 +75,6 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
             defaults,
             admin,
         } => {
-            if ttl_min.or(*ttl_max).is_some() {
-                warn_of_old_rule(admin)?;
-            }
             let change = NamespaceChange {
                 namespace: namespace.clone(),
                 from_defaults: *defaults,
@@ -96,18 +92,6 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
     let answer = admin.cluster.call_with_remedy(call, ". Check with `tenure namespace list`")?;
     let Reply::Namespaces(namespaces) = answer else { return Err(unexpected_reply()) };
     show(&namespaces, admin.json)
-}
-
-fn warn_of_old_rule(admin: &AdminArgs) -> Result<(), Failure> {
-    let hello = Call::Hello(Hello { version: api::VERSION, ..Hello::default() });
-    let Reply::Welcome(welcome) = admin.cluster.call(hello)? else { return Err(unexpected_reply()) };
-    if welcome.cluster_version < Some(OWN_TTL_SINCE) {
-        say(format!(
-            "warning: below cluster version {OWN_TTL_SINCE}, each holder with a ttl outside the new limits \
-             loses its lease; `tenure members upgrade` raises the version"
-        ));
-    }
-    Ok(())
 }
 
 fn show(namespaces: &Namespaces, json: JsonFlag) -> Result<Exit, Failure> {

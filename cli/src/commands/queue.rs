@@ -4,8 +4,8 @@ use api::calls::{Call, Reply};
 use api::wire::{GetQueue, ListQueues, QueueSummary};
 use clap::Args;
 
-use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
-use crate::contention::{LIMIT_MAX, LeaseContention, Pool, Reader, Waiters};
+use crate::connect::{NamespaceArgs, unexpected_reply};
+use crate::contention::{LIMIT_MAX, LeaseContention, Pool, Waiters};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, JsonFlag, cell, print, say};
 use crate::parse;
@@ -52,17 +52,7 @@ pub(crate) fn queue(args: &Queue) -> Result<Exit, Failure> {
 fn show_waiters(args: &Queue, name: &str) -> Result<(), Failure> {
     let namespace = args.cluster.namespace.clone();
     let call = Call::Queue(GetQueue { namespace, name: name.to_owned(), limit: Some(args.limit) });
-    let queue = runtime()?.block_on(async {
-        let (session, patience) = (args.cluster.connect().await?, args.cluster.patience);
-        let reply = session.execute(call, patience).await;
-        let reply = reply.map_err(|error| Failure::from(error).of_new_command("`tenure queue`"))?;
-        let Reply::Queue(queue) = reply else { return Err(unexpected_reply()) };
-        if queue.total == 0 && queue.pool.is_none() && Reader::new(&session, patience).may_omit_pools().await
-        {
-            say("waiters for a pool's slots may be missing until the cluster is upgraded to this release");
-        }
-        Ok(queue)
-    })?;
+    let Reply::Queue(queue) = args.cluster.call(call)? else { return Err(unexpected_reply()) };
     let contention = LeaseContention {
         queue: Some(Waiters { waiters: queue.waiters.clone(), total: queue.total }),
         pool: queue.pool.clone().map(Pool::from),
@@ -83,9 +73,7 @@ fn show_waiters(args: &Queue, name: &str) -> Result<(), Failure> {
 fn show_queues(args: &Queue) -> Result<(), Failure> {
     let (namespace, prefix) = (args.selection.namespace(&args.cluster)?, args.selection.prefix.clone());
     let call = Call::Queues(ListQueues { namespace, prefix, standbys: false, limit: Some(args.limit) });
-    let reply = args.cluster.call(call);
-    let reply = reply.map_err(|failure| failure.of_new_command("`tenure queue` without a name"))?;
-    let Reply::Queues(found) = reply else { return Err(unexpected_reply()) };
+    let Reply::Queues(found) = args.cluster.call(call)? else { return Err(unexpected_reply()) };
     let rows: Vec<_> = found.queues.iter().map(|it| args.selection.row(&it.namespace, row(it))).collect();
     print(args.json.format(), &args.selection.titles(&TITLES), &rows, &found)?;
     report_omitted(args, rows.len(), found.total, "queues");

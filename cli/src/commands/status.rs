@@ -76,8 +76,7 @@ pub(super) async fn fetch(cluster: &ClusterArgs) -> Result<Overview, Failure> {
     let body = cluster.download("/v1/status").await.map_err(|failure| {
         if failure.code == api::wire::Code::NotFound.as_str() {
             failure.with_message(
-                "the member has no `/v1/status`. If it is too old for `status`, upgrade it or use \
-                 `tenure members list`. If a proxy is in between, let it remove the path prefix",
+                "the member has no `/v1/status`. If a proxy is in between, let it remove the path prefix",
             )
         } else {
             failure

@@ -27,7 +27,7 @@ impl Error {
         let (Error::Refused(problem) | Error::Unknown(Unknown { last: Some(problem), .. })) = self else {
             return false;
         };
-        matches!(problem.code, Code::BadTtl | Code::BadRequest | Code::Version)
+        matches!(problem.code, Code::BadTtl | Code::BadRequest)
     }
 
     /// Whether a call failed because every endpoint belongs to another cluster, as after a

@@ -78,13 +78,7 @@ impl Session {
 
     /// With `slots`, waits for a slot of the pool `acquire.name`.
     pub(crate) async fn stand_by(&self, acquire: Acquire, slots: Option<u32>) -> Result<Guard, Error> {
-        let version = || self.shared.mailbox.cluster_version.load(std::sync::atomic::Ordering::Relaxed);
-        if version() == 0 {
-            let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
-            self.reply(CallMode::Waiting, Call::Hello(hello), self.wait_deadline(acquire.timeout)).await?;
-        }
-        let is_known = version() >= wire::SCHEDULES_CLUSTER_VERSION;
-        self.queue_for(acquire, is_known.then_some(true), slots).await
+        self.queue_for(acquire, Some(true), slots).await
     }
 
     async fn queue_for(
@@ -150,7 +144,7 @@ impl Guard {
         self.grant.held_for()
     }
 
-    /// Replaces the value that readers of the lease see. Requires cluster version 3.
+    /// Replaces the value that readers of the lease see.
     ///
     /// The call is refused with `lost` if the lease is no longer held. If the session had to retry,
     /// an earlier attempt can still set this value until shortly after the call's deadline.

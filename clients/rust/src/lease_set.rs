@@ -87,7 +87,6 @@ impl Session {
     }
 
     /// Claims all the leases in one step, or none of them. Never waits, so it ignores the timeout.
-    /// Requires cluster version 3.
     ///
     /// If a repeated claim returns old and new tokens together, the session releases them all, and
     /// the outcome is unknown.

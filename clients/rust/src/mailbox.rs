@@ -5,7 +5,7 @@
 //! sessions.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Waker;
 
@@ -132,8 +132,6 @@ pub(crate) struct Mailbox {
     ops: AtomicU64,
     /// Whether the session's task has a connection to a member.
     pub(crate) is_linked: AtomicBool,
-    /// The highest version that the cluster has reported, or 0 before the first welcome.
-    pub(crate) cluster_version: AtomicU32,
     validities: Mutex<Validities>,
     /// The id of the cluster that the session belongs to, once it is known.
     cluster: Mutex<Option<Arc<str>>>,

@@ -59,7 +59,7 @@ impl Session {
         self.reply(mode, get(namespace, name), within).await.and_then(lease)
     }
 
-    /// Lists the waiters of a lease, in order. An older server refuses with `bad_request`.
+    /// Lists the waiters of a lease, in order.
     pub async fn queue(&self, queue: wire::GetQueue) -> Result<wire::LeaseQueue, Error> {
         self.answer(Call::Queue(queue)).await.and_then(waiters)
     }
@@ -102,35 +102,6 @@ impl Session {
         self.reply(CallMode::Waiting, call, within).await.and_then(free)
     }
 
-    /// Checks that the cluster version is at least `version`. Otherwise the call is refused with
-    /// the code `version`.
-    pub async fn require_cluster_version(&self, version: u32) -> Result<(), Error> {
-        self.check_cluster_version(CallMode::Immediate, version, Some(self.deadline)).await.map(|_| ())
-    }
-
-    pub(crate) async fn check_cluster_version(
-        &self,
-        mode: CallMode,
-        version: u32,
-        within: Option<Duration>,
-    ) -> Result<wire::Welcome, Error> {
-        // These refusals must not look like that of an old server.
-        self.check_usable()?;
-        // The state machine fills in the field `agent`.
-        let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
-        match self.reply(mode, Call::Hello(hello), within).await {
-            // An old server does not know the field `needs`.
-            Err(Error::Refused(problem)) if problem.code == wire::Code::BadRequest => {
-                let message = format!(
-                    "this call needs cluster version {version}, and the server is too old for it. Nothing \
-                     was done; upgrade all members, then run `tenure members upgrade`"
-                );
-                Err(Error::Refused(wire::Problem::new(wire::Code::Version, message)))
-            }
-            result => result.and_then(welcome),
-        }
-    }
-
     async fn answer(&self, call: Call) -> Result<Reply, Error> {
         self.reply(CallMode::Immediate, call, Some(self.deadline)).await
     }
@@ -138,10 +109,6 @@ impl Session {
 
 fn get(namespace: &str, name: &str) -> Call {
     Call::Get(wire::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false })
-}
-
-fn welcome(reply: Reply) -> Result<wire::Welcome, Error> {
-    if let Reply::Welcome(welcome) = reply { Ok(welcome) } else { Err(unexpected()) }
 }
 
 fn waiters(reply: Reply) -> Result<wire::LeaseQueue, Error> {

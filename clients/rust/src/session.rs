@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::future::poll_fn;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
@@ -179,13 +178,6 @@ impl Session {
         self.shared.mailbox.cluster()
     }
 
-    /// Whether the cluster is known to have the calls of version 12. An old member could not parse
-    /// them, and would fail the other calls in flight. Only for the `tenure` command.
-    #[doc(hidden)]
-    pub fn has_job_records(&self) -> bool {
-        self.shared.mailbox.cluster_version.load(Ordering::Relaxed) >= api::rules::JOB_RECORDS_SINCE
-    }
-
     /// The current time on the session's clock, for comparison with [`Grant::safe_until`]. In a
     /// forked child it is the maximum time, at which every belief has ended.
     pub fn now(&self) -> Instant {
@@ -213,8 +205,7 @@ impl Session {
     }
 
     /// Like [`Session::release`], but no client can claim the lease until `cooldown` has passed.
-    /// The limit is 366 days, unless the namespace has a lower one. A cooldown other than zero
-    /// requires cluster version 3.
+    /// The limit is 366 days, unless the namespace has a lower one.
     ///
     /// If the cluster refuses the cooldown, the session releases the lease without it, and then
     /// returns the refusal.

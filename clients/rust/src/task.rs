@@ -267,9 +267,6 @@ impl Task {
                     let cause = "the member has reached a limit on connections".to_owned();
                     return self.step(Input::Lost { link: *link, cause }, cx);
                 }
-                if offers.is_some_and(|it| it.keep_alive_delay) {
-                    self.machine.allow_patience(*link);
-                }
             }
             _ => {}
         }
@@ -286,18 +283,11 @@ impl Task {
             self.machine.retire_link(self.now, *link, &mut effects);
         }
         self.machine.handle(self.now, input, &mut effects);
-        if let Some((link, cluster, _)) = &welcome
+        if let Some((link, cluster)) = &welcome
             && self.machine.cluster().is_some_and(|own| own != cluster)
             && let Some(transport) = self.transport(*link)
         {
             transport.rejection = Some(Rejection::Foreign(cluster.clone()));
-        }
-        if let Some((_, cluster, version)) = &welcome
-            && self.machine.cluster() == Some(cluster)
-        {
-            self.mailbox
-                .cluster_version
-                .store(self.machine.cluster_version().max(*version), Ordering::Relaxed);
         }
         for effect in effects {
             self.carry_out(effect, cx);
@@ -417,11 +407,11 @@ impl Task {
     }
 }
 
-/// The connection, the cluster id and the cluster version of a welcome.
-fn welcome_of(input: &Input) -> Option<(LinkId, String, u32)> {
+/// The connection and the cluster id of a welcome.
+fn welcome_of(input: &Input) -> Option<(LinkId, String)> {
     let Input::Answer { link, frame } = input else { return None };
     let Some(Reply::Welcome(welcome)) = &frame.reply else { return None };
-    Some((*link, welcome.cluster.clone(), welcome.cluster_version.unwrap_or(1)))
+    Some((*link, welcome.cluster.clone()))
 }
 
 impl Future for Task {

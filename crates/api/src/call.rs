@@ -160,7 +160,7 @@ pub struct Acquire {
     pub standby: Option<bool>,
     /// Takes a free lease or slot in one log entry, confirmed, if the ttl is at most 30,000 and the
     /// request need not wait. The caller must release a grant that it no longer wants, so on a
-    /// session the acquire is answered even after its cancel. Needs cluster version 11.
+    /// session the acquire is answered even after its cancel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub direct: Option<bool>,
 }

@@ -6,9 +6,6 @@ use crate::debug::debug_without_instance;
 use crate::schedule::ScheduleView;
 use crate::{decimal, namespace_default};
 
-/// The cluster version that the reports of jobs need.
-pub const JOBS_CLUSTER_VERSION: u32 = lease::JOBS_SINCE;
-
 debug_without_instance! {
     Report { namespace, name, token, occurrence, started_at_ms, ran_ms, outcome, exit_code, cron, zone, deadline_ms }
 }

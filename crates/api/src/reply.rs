@@ -303,10 +303,10 @@ pub struct Welcome {
     #[serde(with = "decimal")]
     #[cfg_attr(feature = "openapi", schema(value_type = String, example = "1"))]
     pub member: u64,
-    /// The cluster version, as far as this member knows. Older servers omit it.
+    /// The cluster version, as far as this member knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version: Option<u32>,
-    /// The newest cluster version that this member supports. Older servers omit it.
+    /// The newest cluster version that this member supports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version_max: Option<u32>,
     /// The only holder name that the caller's credential may use, if it is a unit's.

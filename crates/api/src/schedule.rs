@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::namespace_default;
 
-/// The cluster version that schedules, reports of timeouts and `standby` need.
-pub const SCHEDULES_CLUSTER_VERSION: u32 = lease::SCHEDULES_SINCE;
-
 /// Ask which occurrence of a job to run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams), into_params(parameter_in = Query))]

@@ -2,9 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The cluster version that `cooldown_ms`, `slots`, `names` and an extend's `value` need.
-pub const LOCKS_CLUSTER_VERSION: u32 = 3;
-
 /// Raise the cluster version, if every member supports the new one. Older programs cannot be
 /// members afterwards. Idempotent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,10 +1,13 @@
 //! The workloads of both simulations, and their leases. A lease is identified by its index in
 //! [`NAMES`].
 
-use std::ops::Range;
+use std::ops::{Deref, DerefMut, Range};
 use std::time::Duration;
 
+use api::calls::Call;
 use lease::Namespace;
+use tenure_client::Instant;
+use tenure_client::machine::steps::{Effect, Input, Request};
 use tenure_client::machine::{Config, Machine};
 
 use crate::rng::Rng;
@@ -46,14 +49,44 @@ impl Workload {
 
     /// A client's session. In the workload `Direct`, four of five send direct acquires, and probe
     /// silent members.
-    pub(crate) fn machine(self, config: Config) -> Machine {
+    pub(crate) fn machine(self, config: Config) -> ClientMachine {
         let is_direct = self == Workload::Direct && !config.seed.is_multiple_of(5);
         let mut machine = Machine::new(config);
         if is_direct {
-            machine.assume_cluster_version(lease::DIRECT_SINCE);
             machine.avoid_silent_members();
         }
-        machine
+        ClientMachine { machine, is_direct }
+    }
+}
+
+/// A client's state machine, which sends direct acquires only if its workload has them.
+pub(crate) struct ClientMachine {
+    machine: Machine,
+    is_direct: bool,
+}
+
+impl ClientMachine {
+    pub(crate) fn handle(&mut self, now: Instant, mut input: Input, effects: &mut Vec<Effect>) {
+        if let Input::Ask { ask: Request::Call(Call::Acquire(acquire)), .. } = &mut input
+            && !self.is_direct
+        {
+            acquire.direct = None;
+        }
+        self.machine.handle(now, input, effects);
+    }
+}
+
+impl Deref for ClientMachine {
+    type Target = Machine;
+
+    fn deref(&self) -> &Machine {
+        &self.machine
+    }
+}
+
+impl DerefMut for ClientMachine {
+    fn deref_mut(&mut self) -> &mut Machine {
+        &mut self.machine
     }
 }
 

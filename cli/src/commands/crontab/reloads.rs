@@ -57,10 +57,16 @@ impl Reloads {
             attempts: Some(1),
             ..ListJobs::default()
         };
-        let Reply::Jobs(page) = self.session.execute(Call::Jobs(list), self.cluster.patience).await? else {
+        let Reply::JobRecords(page) =
+            self.session.execute(Call::JobRecords(list), self.cluster.patience).await?
+        else {
             return Ok(false);
         };
-        Ok(page.jobs.iter().flat_map(|job| &job.attempts).all(|attempt| attempt.state == "succeeded"))
+        Ok(page
+            .jobs
+            .iter()
+            .flat_map(|record| &record.job.attempts)
+            .all(|attempt| attempt.state == "succeeded"))
     }
 
     /// Reports nothing unless this process wins the job's leases.

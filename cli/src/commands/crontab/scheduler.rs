@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use api::calls::Call;
-use api::rules::JOB_RECORDS_SINCE;
 use api::wire::{Code, Kind};
 use crontab::Fault;
 use futures_util::{StreamExt, stream};
@@ -73,16 +72,11 @@ pub(super) fn run(args: &Crontab, mut bytes: Vec<u8>, lines: Vec<Line>) -> Resul
     })
 }
 
-/// Waits through any outage, until a member has said that the cluster is new enough.
+/// Waits through any outage, until a member accepts a session.
 async fn connect(cluster: &NamespaceArgs) -> Result<Session, Failure> {
     let mut has_warned = false;
     loop {
-        let attempt = async {
-            let session = cluster.connect_once().await?;
-            session.require_cluster_version(JOB_RECORDS_SINCE).await?;
-            Ok::<_, Failure>(session)
-        };
-        match attempt.await {
+        match cluster.connect_once().await {
             Err(failure) if failure.exit == Exit::Unavailable => {
                 if !std::mem::replace(&mut has_warned, true) {
                     say(format!("waiting for the cluster: {}", failure.message));

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use api::calls::{Call, DroppedRequest, PauseJob, Reply, RequestedRun, RunJob};
-use api::rules::{JOB_RECORDS_SINCE, RUN_REQUESTS_SINCE};
 use api::wire::{JobAttempt, ListJobs};
 use serde_json::json;
 
@@ -18,16 +17,14 @@ use crate::times::utc;
 const START_WITHIN_MS: u64 = 10_000;
 const READ_EVERY: Duration = Duration::from_millis(250);
 
-pub(super) async fn pause(args: &Jobs, mut records: Records<'_>, name: &str) -> Result<(), Failure> {
+pub(super) async fn pause(args: &Jobs, records: Records<'_>, name: &str) -> Result<(), Failure> {
     let mut call = PauseJob::default();
     call.namespace.clone_from(&args.cluster.namespace);
     call.name = name.to_owned();
     call.paused = args.pause;
     records.change(Call::PauseJob(call)).await?;
     if args.pause {
-        say(
-            "a run that has begun continues, but waiting requests and retries end. Runners of 0.1.3 ignore the pause if they are queued, or if cron starts them",
-        );
+        say("a run that has begun continues, but waiting requests and retries end");
     }
     let result = if args.pause { "paused" } else { "resumed" };
     let json = json!({"namespace": args.cluster.namespace, "name": name, "paused": args.pause});
@@ -42,15 +39,14 @@ pub(super) async fn pause(args: &Jobs, mut records: Records<'_>, name: &str) -> 
 }
 
 /// Requests a run, and waits for its start.
-pub(super) async fn run(args: &Jobs, mut records: Records<'_>, name: &str) -> Result<(), Failure> {
+pub(super) async fn run(args: &Jobs, records: Records<'_>, name: &str) -> Result<(), Failure> {
     let mut call = RunJob::default();
     call.namespace.clone_from(&args.cluster.namespace);
     call.name = name.to_owned();
     call.key = args.run.iter().flatten().next().cloned();
     call.again = args.again;
-    records.require(if args.again { RUN_REQUESTS_SINCE } else { JOB_RECORDS_SINCE }).await?;
     // The session repeats a call whose answer is late. Without an id, that would be a second request.
-    call.id = records.has_version(RUN_REQUESTS_SINCE).then(|| format!("{:032x}", rand::random::<u128>()));
+    call.id = Some(format!("{:032x}", rand::random::<u128>()));
     // The key of an extra run is no time of the schedule, so --once-for would refuse it.
     let remedy = if call.key.is_some() {
         "its line with --once-for KEY"

@@ -48,7 +48,6 @@ async fn record(
         Some(session) => session,
         None => args.cluster.connect().await?,
     };
-    session.require_cluster_version(api::rules::JOB_RECORDS_SINCE).await?;
     let acquire = Acquire {
         timeout: Some(Duration::ZERO),
         ..args.acquire(&args.names[0], args.holder.as_deref().unwrap_or_default())

@@ -70,7 +70,6 @@ pub(super) async fn execute(
         };
         // A deployment may have removed the program during the sleep, and the next may restore it.
         if args.repeat
-            && session.has_job_records()
             && let Err(fault) = program::check(&argv[0])
         {
             let failure = failed_start::report(args, cron, job.as_ref(), &argv[0], &fault).await;

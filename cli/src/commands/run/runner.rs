@@ -169,7 +169,7 @@ impl Runner<'_> {
         self.finish(last)
     }
 
-    /// Whether the command has failed, timed out or met an outage, and the cluster can pace a retry.
+    /// Whether the command has failed, timed out or met an outage, and the run is not shutting down.
     fn may_retry(&self, report: &Report) -> bool {
         let has_failed = match &report.error {
             Some(error) => {
@@ -179,7 +179,7 @@ impl Runner<'_> {
             None => report.outcome == Outcome::Failed,
         };
         let shuts_down = self.signals.has_ended || report.interrupted;
-        has_failed && !shuts_down && self.session().is_some_and(Session::has_job_records)
+        has_failed && !shuts_down
     }
 
     fn pause(&mut self, verdict: &StartVerdict) {

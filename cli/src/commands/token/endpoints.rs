@@ -67,7 +67,7 @@ async fn fetch(own: &[String], cluster: &ClusterArgs) -> Result<Option<Status>, 
             match cluster.download("/v1/status").await.map(|body| serde_json::from_slice::<Status>(&body)) {
                 Ok(Ok(status)) if own.iter().any(|url| status.has(url)) => status,
                 Err(failure) if failure.exit == Exit::Unavailable => return Err(failure),
-                // An old member has no status, and the next request reports any other refusal.
+                // The next request reports any other refusal.
                 _ => return Ok(None),
             };
         // The others need a moment to reach a member that has just started.

@@ -19,12 +19,9 @@ pub(super) fn show(tokens: &Tokens, format: Format, wide: bool) -> Result<Exit, 
     print(format, TITLES, &rows, tokens)?;
     if wide && !tokens.silent_members.is_empty() {
         say(format!(
-            "warning: USED leaves out the members that did not respond, or run an older release: {}",
+            "warning: USED leaves out the members that did not respond: {}",
             tokens.silent_members.join(", ")
         ));
-    }
-    if wide && !rows.is_empty() && tokens.tokens.iter().all(|token| token.idle_ms.is_none()) {
-        say("no use of any token was reported; a member of an older release reports none");
     }
     Ok(Exit::Done)
 }

@@ -6,8 +6,8 @@
 //!   release the marker ──▶ report the outcome ──▶ release the job's lease
 //! ```
 //!
-//! The report needs a grant of the job's lease, so that lease is released last. From cluster
-//! version 12, a failure is reported first, so that it counts when the next waiter asks to start.
+//! The report needs a grant of the job's lease, so that lease is released last. A failure is
+//! reported first, so that it counts when the next waiter asks to start.
 
 pub(crate) mod cancellation;
 mod end;
@@ -62,7 +62,7 @@ pub(crate) struct Attempt {
     pub(crate) key: String,
     /// The length of the marker's cooldown.
     pub(crate) remember: Duration,
-    /// `None` if the cluster keeps no reports. Declared before `marker`, because a drop is a failure.
+    /// `None` once the end is reported. Declared before `marker`, because a drop is a failure.
     pub(crate) reporter: Option<Reporter>,
     /// `None` if the marker's cooldown has started before the job.
     pub(crate) marker: Option<Guard>,
@@ -277,7 +277,7 @@ impl Attempt {
             reporter.stop(end, reason);
         }
         let has_failed = !end.is_done && end.outcome != JobEnd::TERMINATED.outcome;
-        if let Some(reporter) = self.reporter.take_if(|_| has_failed && guard.session.has_job_records()) {
+        if let Some(reporter) = self.reporter.take_if(|_| has_failed) {
             reporter.report_end().await;
         }
         let (cooldown, has_responded) = match &self.marker {

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use api::calls::{Call, ReportAttempt};
 use api::rules::Quoted;
-use api::wire::{self, Code, JOBS_CLUSTER_VERSION, SCHEDULES_CLUSTER_VERSION};
 use tokio::sync::oneshot;
 
 use super::cancellation::{Cancellation, Cause};
@@ -15,7 +14,7 @@ use super::end::JobEnd;
 use crate::clock::{millis, wall_ms};
 use crate::machine::steps::Request;
 use crate::mailbox::{CallMode, Command};
-use crate::{Error, Grant, Guard, Instant, LossReason, Session, warning};
+use crate::{Grant, Guard, Instant, LossReason, Session, warning};
 
 /// A run whose end is still to be reported. Dropping it reports that end in the background.
 #[derive(Debug)]
@@ -24,8 +23,6 @@ pub(crate) struct Reporter {
     /// The grant of the job's name.
     grant: Grant,
     started: Instant,
-    /// Whether the cluster knows the outcomes of timeouts.
-    has_timeouts: bool,
     /// Shared with the job.
     cancellation: Cancellation,
     /// Whether a drop is the program's way to fail. Otherwise a shutdown has dropped the call.
@@ -35,46 +32,37 @@ pub(crate) struct Reporter {
 }
 
 impl Reporter {
-    /// Reports the start of a run. Returns `None` if the cluster keeps no reports: an old member could
-    /// not parse the frame, and would fail the other calls in flight with it.
-    pub(crate) async fn start(
-        welcome: &wire::Welcome,
-        guard: &Guard,
-        subject: ReportAttempt,
-    ) -> Option<Reporter> {
-        let reporter = Reporter::new(welcome, guard, subject)?;
-        reporter.send(reporter.report.clone()?).await;
-        Some(reporter)
+    /// Reports the start of a run.
+    pub(crate) async fn start(guard: &Guard, subject: ReportAttempt) -> Reporter {
+        let reporter = Reporter::new(guard, subject);
+        if let Some(report) = &reporter.report {
+            reporter.send(report.clone()).await;
+        }
+        reporter
     }
 
     /// Reports that the holder of a marker has waited for the job's lease in vain.
-    pub(crate) async fn wait_timed_out(welcome: &wire::Welcome, marker: &Guard, mut subject: ReportAttempt) {
+    pub(crate) async fn wait_timed_out(marker: &Guard, mut subject: ReportAttempt) {
         subject.report.outcome = Some("wait_timed_out".to_owned());
         subject.report.ran_ms = Some(0);
-        if welcome.cluster_version >= Some(SCHEDULES_CLUSTER_VERSION)
-            && let Some(reporter) = Reporter::new(welcome, marker, subject)
-        {
-            reporter.report_end().await;
-        }
+        Reporter::new(marker, subject).report_end().await;
     }
 
     /// `subject` names the job, its occurrence, its schedule and its limits.
-    fn new(welcome: &wire::Welcome, guard: &Guard, mut subject: ReportAttempt) -> Option<Reporter> {
-        welcome.cluster_version.filter(|version| *version >= JOBS_CLUSTER_VERSION)?;
+    fn new(guard: &Guard, mut subject: ReportAttempt) -> Reporter {
         let (session, grant) = (guard.session.clone(), guard.grant().clone());
         subject.report.namespace = grant.namespace().to_owned();
         subject.report.token = grant.token();
         subject.report.instance = Some(grant.instance());
         subject.report.started_at_ms = wall_ms();
-        Some(Reporter {
-            has_timeouts: welcome.cluster_version >= Some(SCHEDULES_CLUSTER_VERSION),
+        Reporter {
             started: session.now(),
             session,
             grant,
             cancellation: Cancellation::default(),
             fails_on_drop: false,
             report: Some(subject),
-        })
+        }
     }
 
     /// Notes that the job begins, and returns its cancellation.
@@ -91,8 +79,7 @@ impl Reporter {
             attempt.reason =
                 reason.or(limit.map(|limit| Cause::MaxTime(Duration::from_millis(limit)).summary()));
             let report = &mut attempt.report;
-            let is_known = self.has_timeouts || end.outcome != JobEnd::TIMED_OUT.outcome;
-            report.outcome = Some(if is_known { end } else { JobEnd::TERMINATED }.outcome.to_owned());
+            report.outcome = Some(end.outcome.to_owned());
             report.ran_ms = Some(millis(self.started.until(self.session.now())));
             report.exit_code = end.exit_code;
         }
@@ -105,25 +92,13 @@ impl Reporter {
         }
     }
 
-    fn call(&self, attempt: ReportAttempt) -> Call {
-        if self.session.has_job_records() {
-            Call::ReportAttempt(attempt)
-        } else {
-            Call::Report(*attempt.report)
-        }
-    }
-
     async fn send(&self, attempt: ReportAttempt) {
         let what = if attempt.report.outcome.is_some() { "end" } else { "start" };
-        match self.session.execute(self.call(attempt), self.session.deadline).await {
-            Ok(_) => {}
-            // The cluster is older than reports.
-            Err(Error::Refused(it))
-                if matches!(it.code, Code::Version | Code::BadRequest | Code::NotFound) => {}
-            Err(error) => warning::warn(&format!(
+        if let Err(error) = self.session.execute(Call::ReportAttempt(attempt), self.session.deadline).await {
+            warning::warn(&format!(
                 "could not report the {what} of job {}, so `tenure jobs`, alerts and --attempts may miss this attempt: {error}",
                 Quoted(self.grant.name())
-            )),
+            ));
         }
     }
 }
@@ -140,7 +115,7 @@ impl Drop for Reporter {
         let (session, mailbox) = (&self.session, &self.session.shared.mailbox);
         mailbox.post(Command::Ask {
             op: mailbox.next_op(),
-            ask: Request::Call(self.call(report)),
+            ask: Request::Call(Call::ReportAttempt(report)),
             mode: CallMode::Immediate,
             ends: Some(session.now().after(session.deadline)),
             answer: oneshot::channel().0,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::wire::{self, Code, LOCKS_CLUSTER_VERSION, Problem};
+use api::wire::{self, Code, Problem};
 
 use crate::mailbox::CallMode;
 use crate::{Acquire, Error, Guard, Instant, Session, Unavailable, Unknown};
@@ -37,11 +37,9 @@ impl<'a> Wait<'a> {
         if self.timeout == Some(Duration::ZERO) { CallMode::Immediate } else { CallMode::Waiting }
     }
 
-    /// Waits for the cluster, and checks that it has cooldowns. An old cluster would otherwise
-    /// refuse only the release, after the job has run.
-    pub(crate) async fn reach_cluster(&self) -> Result<wire::Welcome, Error> {
-        let within = self.session.wait_deadline(self.left());
-        self.session.check_cluster_version(self.mode(), LOCKS_CLUSTER_VERSION, within).await
+    /// Finds the session's default holder within the timeout.
+    pub(crate) async fn default_holder(&self) -> Result<String, Error> {
+        self.session.default_holder_within(self.mode(), self.session.wait_deadline(self.left())).await
     }
 
     /// Reads a lease. An overloaded member rejects reads first, so this retries until the timeout.

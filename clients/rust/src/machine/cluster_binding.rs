@@ -21,10 +21,6 @@ use crate::Instant;
 pub(super) struct Clusters {
     /// `None` until the session is bound.
     cluster: Option<Box<str>>,
-    /// The highest version that the cluster has reported, or 0 before the first welcome.
-    pub(super) version: u32,
-    /// How often the session has asked for the version again.
-    pub(super) version_requests: u32,
     /// Foreign endpoints that `take_foreign` has not returned yet.
     unreported: Vec<ForeignEndpoint>,
     /// All foreign endpoints found so far.
@@ -59,7 +55,6 @@ impl Clusters {
         let Some(own) = self.cluster.as_deref().filter(is_foreign) else {
             if self.cluster.as_deref() != Some(cluster) {
                 self.cluster = Some(cluster.as_str().into());
-                self.version = 0;
             }
             return None;
         };
@@ -96,10 +91,7 @@ impl Machine {
         match reply {
             Reply::Welcome(welcome) => {
                 match self.clusters.classify(&self.config.endpoints[endpoint], &welcome) {
-                    None => {
-                        self.learn_version(now, &welcome);
-                        self.accept(now, link);
-                    }
+                    None => self.accept(now, link),
                     Some(foreign) => self.break_link(now, link, &foreign.to_string()),
                 }
             }

@@ -92,8 +92,6 @@ struct Connection {
     probe: Option<Probe>,
     /// The frame id of the unanswered hello.
     hello: Option<u64>,
-    /// Whether the member accepts `patience_ms` in an extend.
-    accepts_delay: bool,
 }
 
 impl Connections {
@@ -120,17 +118,6 @@ impl Connections {
 
     pub(super) fn current(&self) -> Option<LinkId> {
         self.current.as_ref().map(|link| link.id)
-    }
-
-    /// Whether the member of the current connection accepts `patience_ms` in an extend.
-    pub(super) fn accepts_delay(&self) -> bool {
-        self.current.as_ref().is_some_and(|link| link.accepts_delay)
-    }
-
-    /// Whether a pending welcome may allow direct acquires. A member that does not accept
-    /// `patience_ms` is too old for them.
-    pub(super) fn awaits_version(&self) -> bool {
-        self.current.as_ref().is_some_and(|link| link.accepts_delay && link.hello.is_some())
     }
 
     /// The index of the current endpoint, or of the next one to try.
@@ -167,7 +154,6 @@ impl Connections {
             pinged_at: None,
             probe: None,
             hello: None,
-            accepts_delay: false,
         });
         id
     }
@@ -259,14 +245,6 @@ impl Machine {
     /// The connection on which calls are sent, if any.
     pub fn link(&self) -> Option<LinkId> {
         self.connections.current()
-    }
-
-    /// Reports that the handshake of this link had [`wire::PATIENCE_OFFER_HEADER`]. Keep-alives on
-    /// it may then wait for others. Call this before [`Input::Opened`](super::Input::Opened).
-    pub fn allow_patience(&mut self, link: LinkId) {
-        if let Some(candidate) = self.connections.candidate(link) {
-            candidate.accepts_delay = true;
-        }
     }
 
     /// Why the machine closed this link in its last step.
@@ -428,7 +406,7 @@ impl Machine {
     }
 
     /// Sends the hello and returns its frame id.
-    pub(super) fn greet(&mut self, link: LinkId) -> Option<u64> {
+    fn greet(&mut self, link: LinkId) -> Option<u64> {
         let agent = self.config.agent.clone()?;
         let call = Call::Hello(wire::Hello { version: api::VERSION, agent, needs: None });
         let id = self.next_frame();

@@ -114,10 +114,6 @@ impl Machine {
             return;
         }
         match current.filter(|link| op.avoid != Some(*link)) {
-            Some(_) if self.connections.awaits_version() && op.needs_version() => {
-                op.stage = Stage::Unsent;
-                self.expect_answer(now);
-            }
             Some(link) => self.send(now, id, link),
             None => {
                 op.stage = Stage::Unsent;
@@ -213,16 +209,10 @@ impl Machine {
         let (mut call, deadline) = with_deadline(call, now, op.began, ends);
         let mut keep_alive_delay = Duration::ZERO;
         if let Call::Extend(extend) = &mut call {
-            // An older member would refuse the field, even if the caller has set it.
-            let wanted = extend.patience_ms.or_else(|| op.keep_alive_delay_ms(now));
-            extend.patience_ms = wanted.filter(|_| self.connections.accepts_delay());
+            extend.patience_ms = extend.patience_ms.or_else(|| op.keep_alive_delay_ms(now));
             keep_alive_delay = Duration::from_millis(extend.patience_ms.unwrap_or(0));
         }
-        let mut is_direct = false;
-        if let Call::Acquire(acquire) = &mut call {
-            acquire.direct.take_if(|_| self.clusters.version < api::rules::DIRECT_SINCE);
-            is_direct = acquire.direct == Some(true);
-        }
+        let is_direct = matches!(&call, Call::Acquire(acquire) if acquire.direct == Some(true));
         let not_after = match call {
             Call::Acquire(_) => NEVER,
             _ => not_after(now, deadline),

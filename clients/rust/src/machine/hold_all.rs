@@ -101,10 +101,7 @@ impl HoldAll {
         let can_help = match result {
             Ok(Response::Reply(Reply::Blocked(wire::Blocked { problem, .. })))
             | Err(Error::Refused(problem)) => {
-                let is_busy =
-                    matches!(problem.code, Code::Held | Code::Queued | Code::Cooldown | Code::Ending);
-                // An old cluster cannot claim several leases, but it can acquire them.
-                is_busy || matches!(problem.code, Code::Version | Code::BadRequest)
+                matches!(problem.code, Code::Held | Code::Queued | Code::Cooldown | Code::Ending)
             }
             _ => self.timeout_at.is_none_or(|at| now < at),
         };

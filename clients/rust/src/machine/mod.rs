@@ -31,7 +31,6 @@
 //! | `late` | replies to calls that have ended |
 //! | `withdrawal` | the cleanup before a close |
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
-//! | `version` | learning of a higher cluster version |
 //! | `extend_failures` | the cause of a loss |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
@@ -60,7 +59,6 @@ mod responses;
 mod spelling;
 pub mod steps;
 mod timers;
-mod version;
 mod watch;
 mod withdrawal;
 
@@ -253,7 +251,6 @@ impl Machine {
                 Timer::Connect => self.connect_due(now),
                 Timer::HeadStart => self.head_start_due(now),
                 Timer::Probe => self.probe_due(now),
-                Timer::Version => self.version_due(now),
                 Timer::Home => self.home_due(now),
                 Timer::HoldAll(id) => self.hold_all_due(now, id),
             }

@@ -176,14 +176,6 @@ impl Op {
         matches!(self.call(), Some(Call::Acquire(_)))
     }
 
-    /// Whether the call is a direct acquire that has time to wait for the first welcome.
-    pub(super) fn needs_version(&self) -> bool {
-        matches!(
-            self.call(),
-            Some(Call::Acquire(wire::Acquire { direct: Some(true), timeout_ms: None | Some(1_000..), .. }))
-        )
-    }
-
     /// The timeout of the next attempt. It follows the recent response times, and doubles
     /// whenever all endpoints have timed out. An extend keeps time for another attempt within its ttl.
     pub(super) fn attempt_timeout(&self, responses: &ResponseTimes, endpoints: usize) -> Option<Duration> {

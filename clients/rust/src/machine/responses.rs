@@ -33,9 +33,6 @@ impl Machine {
         if let Some(endpoint) = self.connections.take_hello(link, frame) {
             return self.welcomed(now, link, endpoint, reply);
         }
-        if let Reply::Welcome(welcome) = &reply {
-            self.learn_version(now, welcome);
-        }
         let Some((id, _)) = self.frames.remove(&frame) else { return self.late_response(now, frame, &reply) };
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Some(at) = op.attempts.iter().position(|attempt| attempt.frame == frame) else { return };

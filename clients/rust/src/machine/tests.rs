@@ -19,5 +19,4 @@ mod releases;
 mod retries;
 mod rig;
 mod silence;
-mod versions;
 mod watches;

@@ -20,7 +20,6 @@ pub(super) enum Timer {
     Home,
     HoldAll(OpId),
     Probe,
-    Version,
 }
 
 #[derive(Debug, Default)]

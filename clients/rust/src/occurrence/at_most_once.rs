@@ -51,7 +51,7 @@ async fn start_cooldown(marker: &Guard, remember: Duration) -> Result<bool, Erro
 /// Whether the refusal of a release proves that no attempt has started the cooldown.
 fn proves_no_cooldown(refusal: &Problem) -> bool {
     match refusal.code {
-        Code::BadTtl | Code::BadRequest | Code::Version => true,
+        Code::BadTtl | Code::BadRequest => true,
         Code::Lost => refusal.end.as_ref().is_some_and(|end| end.why != "released"),
         _ => false,
     }

@@ -57,7 +57,7 @@ impl Session {
     /// tasks of one session wait for each other like separate programs.
     ///
     /// An empty holder stands for the [default holder](Session::default_holder). Prefer that to a
-    /// separate call, which can wait for the cluster until the next occurrence has begun.
+    /// separate call, which can wait for the cluster beyond the timeout.
     ///
     /// # Errors
     /// | refusal | cause |
@@ -65,7 +65,6 @@ impl Session {
     /// | `bad_name` | the key is blank, or the [marker's name](marker_name) is invalid |
     /// | `bad_request` | `remember` or `stop_margin` is out of range |
     /// | `bad_ttl` | `remember` exceeds the namespace's limit for a cooldown |
-    /// | `version` | the cluster version is below 3 |
     /// | `still_held` | another run has outlasted the timeout |
     /// | `cooldown` | the job's own lease is in a cooldown |
     /// | `lost` | a lease was lost before the job could start, and the timeout has passed |
@@ -94,15 +93,12 @@ impl Session {
         options::check_range(remember)?;
         options.margin.check(acquire.ttl)?;
         let wait = Wait::begin(self, acquire.timeout);
-        let welcome = wait.reach_cluster().await?;
         options::check_limit(remember, &wait.read(&acquire.namespace, &acquire.name).await?)?;
         if acquire.holder.is_empty() {
-            // This spares `default_holder` a request, which could outlast the timeout.
-            self.shared.credential_holder.get_or_init(|| welcome.holder.as_deref().map(Box::from));
-            acquire.holder = self.default_holder().await?;
+            acquire.holder = wait.default_holder().await?;
         }
         let marker = Acquire { name: marker, value: None, ..acquire.clone() };
-        let request = Request { wait, welcome, acquire, marker, key, remember, options, runner, plan };
+        let request = Request { wait, acquire, marker, key, remember, options, runner, plan };
         // A close must leave this call time to release a lease that it has won.
         let _registration = self.shared.closing.register();
         loop {
@@ -126,7 +122,6 @@ impl Session {
 /// One call for an occurrence.
 struct Request<'a> {
     wait: Wait<'a>,
-    welcome: wire::Welcome,
     /// The acquires of `NAME`, and of the marker.
     acquire: Acquire,
     marker: Acquire,
@@ -157,7 +152,7 @@ impl Request<'_> {
             Ok(guard) => guard,
             Err(error) => {
                 if is_still_held(&error) {
-                    Reporter::wait_timed_out(&self.welcome, &marker, self.subject()).await;
+                    Reporter::wait_timed_out(&marker, self.subject()).await;
                 }
                 // Wait for the response, because a program often exits after an error.
                 let _ = release::while_held(&marker).await;
@@ -198,7 +193,7 @@ impl Request<'_> {
 
     /// Reports the start.
     async fn start(&self, marker: Guard, guard: Guard) -> Result<Start, Error> {
-        let reporter = Reporter::start(&self.welcome, &guard, self.subject()).await;
+        let reporter = Some(Reporter::start(&guard, self.subject()).await);
         let (key, remember) = (self.key.to_owned(), self.remember);
         let mut attempt = Attempt { key, remember, marker: Some(marker), reporter, max_time: None };
         let loss = |guard: &Guard| {

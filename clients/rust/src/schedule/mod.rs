@@ -104,8 +104,7 @@ impl Schedule {
     }
 
     /// Retries an occurrence until this many attempts have failed or timed out, on all replicas
-    /// together. By default, each replica tries once. Needs cluster version 12, and excludes
-    /// [`Schedule::at_most_once`].
+    /// together. By default, each replica tries once. Excludes [`Schedule::at_most_once`].
     pub fn attempts(mut self, limit: u32) -> Schedule {
         self.request.attempts = Some(limit);
         self
@@ -153,8 +152,8 @@ impl Schedule {
     /// until then, so that two runs never overlap.
     ///
     /// # Errors
-    /// An invalid schedule or option, `version` below cluster version 10, and the errors of
-    /// [`Election::lead`](crate::Election::lead) that waiting cannot cure.
+    /// An invalid schedule or option, and the errors of [`Election::lead`](crate::Election::lead)
+    /// that waiting cannot cure.
     pub async fn run<E: Display, F>(
         &self,
         shutdown: impl Future,

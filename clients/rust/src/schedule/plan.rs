@@ -4,18 +4,16 @@
 //! would crowd out the rest. So a schedule needs a *turn* from its question until its start.
 
 use std::pin::pin;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::calls::{Call, GetPlan, RegisterJob, Reply};
-use api::rules::JOB_RECORDS_SINCE;
-use api::wire::{Code, GetSchedule, Occurrence, SCHEDULES_CLUSTER_VERSION, SchedulePlan};
+use api::wire::{Occurrence, SchedulePlan};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::clock::wall_ms;
 use crate::mailbox::CallMode;
 use crate::retry::Retry;
-use crate::warning::{warn, warn_once, warn_once_about};
+use crate::warning::{warn, warn_once_about};
 use crate::{Error, Session};
 
 /// The timeout of one request. The time in it must still be current when it arrives.
@@ -39,14 +37,6 @@ pub(super) async fn in_turn<T>(turn: Turn<'_>, start: impl Future<Output = T>) -
 }
 
 impl Session {
-    /// Like [`Session::next_planned`], for a request without a limit on attempts.
-    #[doc(hidden)]
-    pub async fn next_due(&self, request: &mut GetSchedule) -> Result<(Occurrence, SchedulePlan), Error> {
-        let (due, plan) = self.next_planned(&mut request.clone().into()).await?;
-        request.after_ms = Some(plan.after_ms);
-        Ok((due, plan))
-    }
-
     /// Waits through any outage until an occurrence is due. Only for the `tenure` command.
     #[doc(hidden)]
     pub async fn next_planned(&self, request: &mut GetPlan) -> Result<(Occurrence, SchedulePlan), Error> {
@@ -78,12 +68,10 @@ impl Session {
         let turns = self.shared.schedule_turns.get_or_init(|| Box::new(Semaphore::new(TURNS)));
         let ask = || async {
             let turn = turns.acquire().await.ok();
-            if self.shared.mailbox.cluster_version.load(Ordering::Relaxed) < SCHEDULES_CLUSTER_VERSION {
-                self.check_cluster_version(CallMode::Waiting, SCHEDULES_CLUSTER_VERSION, Some(ASK_WITHIN))
-                    .await?;
-            }
-            Ok((
-                self.reply(CallMode::Waiting, self.plan_call(request.clone()), Some(ASK_WITHIN)).await?,
+            let mut request = Box::new(request.clone());
+            request.now_ms = wall_ms();
+            Ok::<_, Error>((
+                self.reply(CallMode::Waiting, Call::Plan(request), Some(ASK_WITHIN)).await?,
                 turn,
             ))
         };
@@ -91,7 +79,6 @@ impl Session {
         let mut has_warned = false;
         loop {
             let error = match ask().await {
-                Ok((Reply::Schedule(plan), turn)) => return Ok((plan, turn)),
                 Ok((Reply::Plan(plan), turn)) => {
                     if plan.register {
                         self.register_job(request).await;
@@ -99,9 +86,6 @@ impl Session {
                     return Ok((plan.step, turn));
                 }
                 Ok(_) => return Err(crate::session::unexpected()),
-                Err(Error::Refused(problem)) if problem.code == Code::Version => {
-                    return Err(Error::Refused(problem));
-                }
                 Err(error) => error,
             };
             retry.pause(error.clone()).await?;
@@ -109,35 +93,6 @@ impl Session {
                 warn(&format!("job {:?} waits for the cluster: {error}", request.name));
             }
         }
-    }
-
-    /// The newest form of the request that the cluster understands.
-    fn plan_call(&self, mut request: GetPlan) -> Call {
-        request.now_ms = wall_ms();
-        if self.has_job_records() {
-            return Call::Plan(Box::new(request));
-        }
-        if request.attempts.is_some() {
-            warn_once(&format!(
-                "the option attempts (--attempts) of job {:?} needs cluster version {JOB_RECORDS_SINCE}, so each \
-                 process tries once; upgrade all members, then run `tenure members upgrade`",
-                request.name
-            ));
-        }
-        let GetPlan {
-            namespace, name, cron, zone, now_ms, started_ms, repeat, catch_up_ms, after_ms, ..
-        } = request;
-        Call::Schedule(GetSchedule {
-            namespace,
-            name,
-            cron,
-            zone,
-            now_ms,
-            started_ms,
-            repeat,
-            catch_up_ms,
-            after_ms,
-        })
     }
 
     /// Tells the cluster a job's schedule, and logs a failure once. Only for the `tenure` command.

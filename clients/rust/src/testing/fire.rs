@@ -39,7 +39,6 @@ impl TestServer {
     /// Like [`TestServer::fire`], in this namespace and with this timeout.
     pub async fn fire_in(&self, namespace: &str, name: &str, within: Duration) -> Result<FiredRun, Error> {
         let session = self.session().await?;
-        session.require_cluster_version(api::rules::JOB_RECORDS_SINCE).await?;
         let ends = session.now().after(within);
         let timed_out = |code, what: &str| {
             let message = format!("after {within:?}, job {name:?} in namespace {namespace:?} {what}");

@@ -128,7 +128,6 @@ fn parse_response(received: &[u8], key: &str) -> Result<Option<Upgrade>, Connect
     }
     let offers = Offers {
         binary: header(api::calls::binary::HEADER) == api::calls::binary::VERSION.as_bytes(),
-        keep_alive_delay: !header(api::wire::PATIENCE_OFFER_HEADER).is_empty(),
         is_short: !header(api::wire::SHORT_SESSION_HEADER).is_empty(),
     };
     Ok(Some(Upgrade { head_bytes, offers }))

@@ -22,13 +22,11 @@ const READ_BYTES: usize = 8 * 1024;
 /// Enough for most calls, so that encoding does not grow the buffer.
 const CALL_BYTES: usize = 256;
 
-/// What the member accepts beyond the protocol of the first version.
+/// What the member's handshake offers.
 #[derive(Clone, Copy)]
 pub(crate) struct Offers {
     /// The frames of [`api::calls::binary`].
     pub(super) binary: bool,
-    /// `patience_ms` in an extend.
-    pub(crate) keep_alive_delay: bool,
     /// The member is full, and offers only a short session.
     pub(crate) is_short: bool,
 }
@@ -181,8 +179,8 @@ pub(super) fn poll_append(
     Poll::Ready(if read.filled().is_empty() { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) })
 }
 
-/// Whether a call of this binary size certainly fits into a JSON frame too. Otherwise a retry at an
-/// older member could be refused as too large, although the first attempt took effect.
+/// Whether a call of this binary size certainly fits into a JSON frame too. Otherwise a retry on a
+/// connection without binary frames could be too large, although the first attempt took effect.
 fn fits_as_json(call: &Call, binary_bytes: usize) -> bool {
     /// The longest escape of one byte, as in `\u0001`.
     const ESCAPE_BYTES: usize = 6;

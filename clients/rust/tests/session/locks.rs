@@ -32,9 +32,7 @@ fn released(token: u64) -> Reply {
 }
 
 fn welcome() -> Reply {
-    reply(
-        json!({"welcome": {"version": 1, "server": "test", "cluster": "c", "member": "1", "cluster_version": 13}}),
-    )
+    reply(json!({"welcome": {"version": 1, "server": "test", "cluster": "c", "member": "1"}}))
 }
 
 fn cooldown(why: &str, remaining_ms: u64) -> Reply {
@@ -53,7 +51,7 @@ async fn exchange<T>(peer: &mut Peer, work: impl Future<Output = T>, replies: &[
         let mut calls = Vec::new();
         while let Some(reply) = replies.get(calls.len()) {
             let frame = peer.frame().await.unwrap();
-            if !matches!(frame.call, Call::Hello(wire::Hello { needs: None, .. })) {
+            if !matches!(frame.call, Call::Hello(_)) {
                 peer.reply(frame.id, reply.clone()).await;
                 calls.push(frame.call);
             }
@@ -129,9 +127,9 @@ async fn job_is_not_started_unless_its_cooldown_is_within_the_limit() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
     for (read, expected) in [(limited(REMEMBER_MS - 1), Code::BadTtl), (no(Code::Forbidden), Code::Forbidden)]
     {
-        assert_eq!(code(exchange(&mut peer, once(&session, None), &[welcome(), read]).await.0), expected);
+        assert_eq!(code(exchange(&mut peer, once(&session, None), &[read]).await.0), expected);
     }
-    let replies = [welcome(), limited(REMEMBER_MS), cooldown("released", 1)];
+    let replies = [limited(REMEMBER_MS), cooldown("released", 1)];
     assert!(matches!(exchange(&mut peer, once(&session, None), &replies).await.0, Ok(Once::Done(_))));
 }
 
@@ -173,7 +171,7 @@ async fn job_waits_for_the_cluster_beyond_the_deadline() {
         // This read starts after `once`, so the deadline of that call has passed too.
         session.get("default", "a").await.unwrap_err();
         let mut peer = member.accept().await;
-        exchange(&mut peer, async {}, &[welcome(), lease("a"), cooldown("released", 50_000)]).await;
+        exchange(&mut peer, async {}, &[lease("a"), cooldown("released", 50_000)]).await;
         std::future::pending().await
     };
     let result = tokio::select! { biased; result = once(&session, None) => result, never = member => never };
@@ -218,7 +216,7 @@ async fn occurrence_does_not_start_within_its_margin() {
     let session = session.with_deadline(Duration::from_secs(600));
     let options = OnceOptions::default().at_most_once(true).stop_margin(Duration::from_secs(300));
     let script = async {
-        exchange(&mut peer, async {}, &[welcome(), lease("a")]).await;
+        exchange(&mut peer, async {}, &[lease("a")]).await;
         peer.grant(5).await;
         peer.grant(6).await;
         let (report, Call::ReportAttempt(_)) = peer.call().await else { panic!("no report") };
@@ -273,7 +271,7 @@ async fn noticed_loss_does_not_release_a_job_before_its_cooldown() {
 #[tokio::test]
 async fn job_is_not_done_after_an_expiry() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), lease("a"), cooldown("expired", 50_000)];
+    let replies = [lease("a"), cooldown("expired", 50_000)];
     let (result, calls) = exchange(&mut peer, once(&session, Some(Duration::ZERO)), &replies).await;
     assert!(code(result) == Code::Cooldown && matches!(calls.last(), Some(Call::Claim(_))));
 }
@@ -281,7 +279,7 @@ async fn job_is_not_done_after_an_expiry() {
 #[tokio::test]
 async fn long_timeout_waits_one_day_at_a_time() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), lease("a"), no(Code::StillHeld), cooldown("released", 50_000)];
+    let replies = [lease("a"), no(Code::StillHeld), cooldown("released", 50_000)];
     let (result, calls) =
         exchange(&mut peer, once(&session, Some(Duration::from_hours(7 * 24))), &replies).await;
     assert!(matches!(result, Ok(Once::Done(_))));

@@ -21,11 +21,11 @@ pub struct RunJob {
     /// The key of a failed or missed run. Default: a new key, the local time with seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Run `key` even if it is done. Needs the right to revoke its marker, and cluster version 13.
+    /// Run `key` even if it is done. Needs the right to revoke its marker.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub again: bool,
     /// A unique text of 1 to 64 bytes. A repeat with the same id returns the same request, even after
-    /// its run, unless nine others have followed. Needs cluster version 13.
+    /// its run, unless nine others have followed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.

@@ -1,4 +1,4 @@
-//! The calls of a job's runners, from cluster version 12. Times are Unix milliseconds.
+//! The calls of a job's runners. Times are Unix milliseconds.
 
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,7 @@ use api::wire::Acquire;
 use openraft_rt::{AsyncRuntime as _, Select2};
 use tenure_client::Instant;
 use tenure_client::machine::steps::{Effect, Input, Request, Response};
-use tenure_client::machine::{Config, LinkId, Machine, OpId};
+use tenure_client::machine::{Config, LinkId, OpId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::checker;
@@ -29,7 +29,7 @@ use crate::invariants::Belief;
 use crate::job_user::{JobUser, Output, TICK_MS};
 use crate::lock_user::LockUser;
 use crate::rng::{MICRO, MILLI};
-use crate::workload::{self, JOB, NAMES, PLAIN, Schedule};
+use crate::workload::{self, ClientMachine, JOB, NAMES, PLAIN, Schedule};
 
 /// Maximum clients in a basic run.
 pub(crate) const CLIENTS_MAX: usize = 4;
@@ -39,7 +39,7 @@ pub(crate) const HOLDERS: [&str; CLIENTS_MAX] = ["h0", "h1", "h2", "h3"];
 
 struct Client {
     number: usize,
-    machine: Machine,
+    machine: ClientMachine,
     rate: Rate,
     holder: &'static str,
     instance: u64,
@@ -269,7 +269,6 @@ impl Client {
         match self.cluster.handle_of(member) {
             Some((incarnation, _)) => {
                 self.links.insert(link, (member, incarnation));
-                self.machine.allow_patience(link);
                 self.later(Input::Opened { link });
                 self.watch_incarnation(link, member, incarnation);
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::calls::{Call, ClientFrame, Reply};
 use tenure_client::machine::steps::{Effect, Input, Request, Response};
-use tenure_client::machine::{Config, LinkId, Machine, OpId};
+use tenure_client::machine::{Config, LinkId, OpId};
 use tenure_client::{Error, Instant};
 
 use super::{Event, World};
@@ -16,10 +16,10 @@ use crate::invariants::Belief;
 use crate::job_user::JobUser;
 use crate::lock_user::LockUser;
 use crate::rng::MILLI;
-use crate::workload::{self, NAMES, Workload};
+use crate::workload::{self, ClientMachine, NAMES, Workload};
 
 pub(crate) struct Client {
-    pub(crate) machine: Machine,
+    pub(crate) machine: ClientMachine,
     pub(crate) rate: Rate,
     pub(crate) holder: String,
     pub(crate) instance: u64,
@@ -225,7 +225,6 @@ impl World {
         let up = self.members[m].leader.is_some() && !self.rng.one_in(20);
         let after = self.latency().unwrap_or(50 * MILLI);
         self.clients[c].links.insert(link, (m, false));
-        self.clients[c].machine.allow_patience(link);
         let input = if up { Input::Opened { link } } else { Input::Lost { link, cause: String::new() } };
         self.after(after, Event::Link { c, input: Box::new(input) });
     }

@@ -11,7 +11,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use api::calls::{Call, GetShards, Reply, SHARD_WAITERS_MAX, SHARD_WAITERS_MIN, ShardAdvice};
-use api::wire::{self, Code, What};
+use api::wire::{self, What};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -174,10 +174,7 @@ impl<'a> Worker<'a> {
                     (Duration::from_millis(advice.wait_ms), advice.warnings)
                 }
                 Err(Error::Refused(problem)) => {
-                    let cause = match problem.code {
-                        Code::NotFound | Code::Version => "upgrade all members",
-                        code => code.as_str(),
-                    };
+                    let cause = problem.code.as_str();
                     (
                         POLL_INTERVAL,
                         vec![format!("the shards of {:?} are not balanced: {cause}", self.acquire.name)],
@@ -197,10 +194,6 @@ impl<'a> Worker<'a> {
     }
 
     async fn ask_advice(&self) -> Result<ShardAdvice, Error> {
-        // An older member could not parse the call, and would fail the other calls in flight.
-        if !self.session.has_job_records() {
-            self.session.require_cluster_version(api::rules::JOB_RECORDS_SINCE).await?;
-        }
         let mut request = GetShards::default();
         request.namespace.clone_from(&self.acquire.namespace);
         request.name.clone_from(&self.acquire.name);

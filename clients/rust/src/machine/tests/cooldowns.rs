@@ -81,5 +81,5 @@ fn cleanup_leaves_a_reserved_grant_to_its_caller() {
 
 #[test]
 fn cleanup_omits_a_refused_cooldown() {
-    assert_eq!(cooldown_of_cleanup(no(Code::Version)), None);
+    assert_eq!(cooldown_of_cleanup(no(Code::BadTtl)), None);
 }

@@ -7,14 +7,8 @@ use super::rig::*;
 use crate::machine::steps::Input;
 
 /// A session that keeps a lease of 12 s alive. Its first extend is due at 4 s.
-fn keeping(is_offered: bool) -> Rig {
-    let mut rig = Rig::new(1);
-    rig.ask_ready();
-    let link = rig.opening();
-    if is_offered {
-        rig.machine.allow_patience(link);
-    }
-    rig.input(Input::Opened { link });
+fn keeping() -> Rig {
+    let mut rig = Rig::connected(1);
     rig.won(5);
     rig.input(Input::Keep {
         namespace: "default".to_owned(),
@@ -31,29 +25,27 @@ fn patience_ms(call: Call) -> Option<u64> {
 }
 
 #[test]
-fn keep_alive_is_delayed_if_the_member_offers_it() {
-    for (is_offered, expected) in [(true, Some(240)), (false, None)] {
-        assert_eq!(patience_ms(keeping(is_offered).at(4_000).respond(granted(5, 12_000))), expected);
-    }
+fn keep_alive_is_delayed() {
+    assert_eq!(patience_ms(keeping().at(4_000).respond(granted(5, 12_000))), Some(240));
 }
 
 #[test]
 fn retry_is_not_delayed() {
-    let mut rig = keeping(true);
+    let mut rig = keeping();
     rig.at(4_000).respond(no(Code::Overloaded));
     assert_eq!(patience_ms(rig.at(5_000).sent_one().2), None);
 }
 
 #[test]
 fn explicit_extend_is_not_delayed() {
-    let mut rig = keeping(true);
+    let mut rig = keeping();
     rig.at(100).ask(extend(5), 60_000);
     assert_eq!(patience_ms(rig.sent_one().2), None);
 }
 
 #[test]
 fn keep_alive_close_to_its_deadline_is_not_delayed() {
-    let mut rig = keeping(true);
+    let mut rig = keeping();
     // The process was paused, and so sends its first attempt late.
     rig.machine.handle(crate::Instant::from_millis(6_000), Input::Wake, &mut rig.seen);
     assert_eq!(patience_ms(rig.sent_one().2), None);

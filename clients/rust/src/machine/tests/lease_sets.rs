@@ -74,13 +74,11 @@ fn leases_are_extended_while_waiting_and_reported_in_the_callers_order() {
 }
 
 #[test]
-fn names_are_sorted_after_normalization_also_on_an_old_cluster() {
-    for code in [Code::Version, Code::BadRequest] {
-        let mut rig = Rig::connected(1);
-        hold_all(&mut rig, &["a\u{308}", "z"], 60_000);
-        rig.respond(no(code));
-        assert_eq!(calls(&mut rig), ["acquire z"]);
-    }
+fn names_are_sorted_after_normalization() {
+    let mut rig = Rig::connected(1);
+    hold_all(&mut rig, &["a\u{308}", "z"], 60_000);
+    rig.respond(no(Code::Held));
+    assert_eq!(calls(&mut rig), ["acquire z"]);
 }
 
 #[test]

@@ -5,16 +5,14 @@
 use std::sync::Arc;
 
 use api::calls::Reply;
-use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Upgrade, Upgraded, Welcome};
-use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, LOCKS_SINCE, Table};
+use api::wire::{Hello, Upgrade, Upgraded, Welcome};
+use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, Table};
 use replica::Read;
 
 use super::settings::SettingsUpdate;
 use crate::identity::Caller;
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
-
-const _: () = assert!(LOCKS_CLUSTER_VERSION == LOCKS_SINCE);
 
 impl Service {
     /// The cluster version in the local state. The cluster's actual version may be higher, but is
