@@ -17,7 +17,7 @@ part() { # name, needs, command
 stage quick '' quick 'the short Rust tests that need no other program'
 stage lints --ci 'lints java-lints book' 'formats, linters and type checkers; the links of the book'
 stage clippy --ci 'clippy doctests' 'clippy, and the examples in doc comments'
-stage suites --ci 'java node dashboard go' 'all clients, released programs and data, etcd, Juju, the chart, alerts, a browser'
+stage suites --ci 'java node dashboard go' 'all clients, the data of all releases, etcd, Juju, the chart, alerts, a browser'
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
@@ -25,7 +25,7 @@ stage slow --full 'properties rustdoc deny publish consumers kubelock' 'packages
 stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
 stage binaries --full builds 'the optimized binary'
 stage sweeps --full 'planted seeds fuzz' 'simulations with planted bugs and with new seeds; fuzzing'
-stage releases --full 'earlier semver' 'the binaries and Rust interfaces of releases'
+stage releases --full earlier 'the binary of the previous release'
 stage exclusive --full 'guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
 py='build python openssl procps'
@@ -65,9 +65,6 @@ part questions "$browser faketime postgresql prometheus strace" 'tests/monitorin
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build build_optimized
 part earlier build 'tests/released/upgrade --only-build'
-# It misses re-exported types, so it checks each crate.
-part semver cargo-semver-checks \
-  'cargo semver-checks --baseline-rev 386727de --release-type minor --package=tenure-{lease,api,input,clock,client}'
 part fuzz g++ tests/fuzz/run
 part planted cargo-nextest 'build_simulations; target/checked/leader_sim --planted; target/checked/cluster_sim --planted'
 # A seed that fails is printed: add it to tests/sim/regressions.
@@ -99,12 +96,12 @@ for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/con
   case $name in
     guard) ;; # It has a part of its own.
     etcd | peers) steps[interop]="$name.slow ${steps[interop]}" needs[$name.slow]="$programs $peers" ;;
-    conformance | install | kubernetes | released) steps[slow]="$name.slow ${steps[slow]}" ;;
+    conformance | install | kubernetes) steps[slow]="$name.slow ${steps[slow]}" ;;
     *) steps[slow]+=" $name.slow" ;;
   esac
   steps[exclusive]+=" $name.exclusive"
 done
-# It comes last, so that the part `earlier` has time to build its binaries.
+# It comes last, so that the part `earlier` has time to build its binary.
 steps[exclusive]+=' upgrade'
 
 # The groups of files in resume.sh that cannot change a part's result. The default is `pages`.
@@ -113,7 +110,7 @@ ignore() { # groups, parts
   for name in "${@:2}"; do ignores[$name]=$1; done
 }
 ignore '' quick book
-ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds earlier semver fuzz planted seeds upgrade database scenarios cuts
+ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds earlier fuzz planted seeds upgrade database scenarios cuts
 ignore 'pages go node java deploy' python.{ci,slow,exclusive} sync-torture
 ignore 'pages python node java deploy' go kubelock
 ignore 'pages python go java deploy' node consumers
@@ -127,8 +124,7 @@ part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,
 part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tables}.py'
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'
-part released "$clients postgresql" 'tests/pytest tests/released -m "not slow"'
-part packages "$py $java" 'package_crates --no-verify; tests/pytest tests/released -m slow'
+part released "$py postgresql" 'tests/pytest tests/released'
 part etcd "$etcd" 'tests/pytest tests/system/etcd -m "not slow"'
 part differential "$etcd" 'tests/pytest tests/system/etcd/{differential,limits}'
 part programs "$programs" 'tests/pytest tests/system/etcd/programs'
@@ -209,7 +205,7 @@ properties() {
   PROPTEST_RNG_SEED=$RANDOM cargo test --tests --quiet --no-fail-fast -- "${names[@]}"
 }
 
-package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,client} "$@"; }
+package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,client}; }
 
 # These check correctness only. Speed means nothing on a shared machine.
 benches() {

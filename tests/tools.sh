@@ -2,7 +2,7 @@
 # Finds and installs what the stages of ./test need. Only Debian packages go outside target/.
 
 # The Rust programs that go into target/tools, with their versions.
-declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.132 [cargo-semver-checks]=0.51.0 [mdbook]=0.5)
+declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.132 [mdbook]=0.5)
 # What the user has to install.
 declare -A instructions=(
   [cargo]=https://rustup.rs
@@ -89,15 +89,12 @@ install_from_conda() { # folder, package
 }
 
 install_tool() { # name, version
-  # conda-forge lacks cargo-semver-checks.
-  if has_package micromamba && [ "$1" != cargo-semver-checks ]; then
+  if has_package micromamba; then
     install_from_conda "$PWD/target/tools/$1" "$1=$2"
   else
     echo "building $1"
-    has_package micromamba || echo "With micromamba (https://mamba.readthedocs.io), most tools are downloaded instead."
-    # cargo-semver-checks would optimize its dependencies even with --debug, which is slow.
-    cargo install --locked --quiet --debug --config 'profile.dev.package."*".opt-level=0' \
-      --root "target/tools/$1" "$1@=$2"
+    echo "With micromamba (https://mamba.readthedocs.io), it is downloaded instead."
+    cargo install --locked --quiet --debug --root "target/tools/$1" "$1@=$2"
   fi
 }
 

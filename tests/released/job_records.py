@@ -1,4 +1,4 @@
-"""Writes and reads the records of jobs, from format version 12 on."""
+"""Writes and reads the records of jobs."""
 
 from typing import Any
 from urllib.parse import urlencode
@@ -9,11 +9,6 @@ SCHEDULE = {"cron": "0 3 * * *", "zone": "Europe/London"}
 NIGHT = "2026-12-26T03:00"
 NIGHT_MS = 1798254000000
 OVERRUN = "/v1/jobs?name=overrun"
-
-
-def has_job_records(member: Member) -> bool:
-    version: int = member.ask("/v1/hello")["cluster_version"]
-    return version >= 12
 
 
 def change_job(member: Member, verb: str, **body: Any) -> None:
@@ -39,8 +34,7 @@ def fill_job_records(member: Member) -> None:
     fail(member, "requested", request["key"], request["at_ms"])
     for _ in range(2):
         fail(member, "exhausted", NIGHT, NIGHT_MS)
-    if member.ask("/v1/hello")["cluster_version"] >= 13:
-        fill_requests_and_grant_ends(member)
+    fill_requests_and_grant_ends(member)
 
 
 def fill_requests_and_grant_ends(member: Member) -> None:

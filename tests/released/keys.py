@@ -1,4 +1,4 @@
-"""The keys of etcd's API in the stored data, from format version 7 on."""
+"""The keys of etcd's API in the stored data."""
 
 import base64
 from typing import Any
@@ -9,11 +9,6 @@ from rig import (
 
 #: The range of all keys.
 ALL = {"key": "AA==", "range_end": "AA=="}
-
-
-def has_keys(member: Member) -> bool:
-    version: int = member.http("GET", "/v1/hello")[1]["cluster_version"]
-    return version >= 7
 
 
 def call(member: Member, path: str, **body: Any) -> Any:
@@ -48,7 +43,9 @@ def fill_keys(member: Member) -> None:
 
 def read_keys(member: Member) -> dict[str, Any]:
     """The keys, those of the live lease, and the keys of a past revision unless it is compacted."""
-    keys = call(member, "kv/range", **ALL)["kvs"]
+    keys = call(member, "kv/range", **ALL).get("kvs")
+    if not keys:
+        return {}
     past = member.etcd("/v3/kv/range", ALL | {"revision": keys[-1]["create_revision"]})[1]
     leased = call(member, "lease/timetolive", ID=1, keys=True)["keys"]
     return {"keys": keys, "leased_keys": leased, "past_keys": past.get("kvs")}

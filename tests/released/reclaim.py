@@ -1,14 +1,9 @@
-"""Makes a leader reclaim keyspaces and namespaces, from format version 9 on. Each takes a minute."""
+"""Makes a leader reclaim keyspaces and namespaces. Each takes a minute."""
 
 from rig import Member, until
 
 from .keys import ALL, call, put
 from .member import attempt_command
-
-
-def reclaims(member: Member) -> bool:
-    version: int = member.ask("/v1/hello")["cluster_version"]
-    return version >= 9
 
 
 def reclaim_keyspaces(member: Member) -> None:

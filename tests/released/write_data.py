@@ -1,19 +1,17 @@
-"""Creates stored data with one version of `tenure`, for later versions to open.
+"""Records the stored data of a release, for later releases to open.
 
-    TENURE_BIN=.../tenure PYTHONPATH=..:../support python -m released.write_data data/NAME
+    TENURE_BIN=.../tenure PYTHONPATH=..:../support python -m released.write_data data/COMMIT
 
-NAME is a format version or a release. Build TENURE_BIN from its commit (see docs/internals/format.md). The
-output is:
+Build TENURE_BIN from the release's commit. The output is:
 
     single.tar.gz      the data folder of a lone member, killed while it held leases
     snapshot.tar.gz    the same with a snapshot, a purged log, and later entries
     cluster.tar.gz     three members' data folders, all killed at once
     postgresql.tar.gz  the configuration and the `pg_dump` of a store with a snapshot and a log
     backup             a backup of the second
-    expected.json      the state of each, and of the restored backup, as that version reported it
+    expected.json      the state of each, and of the restored backup, as that release reported it
 
-The archives of lone members also contain their bearer tokens. The data of format versions 1 to 3
-has no dump and no restored state.
+The archives of lone members also contain their bearer tokens.
 """
 
 import contextlib
@@ -29,6 +27,7 @@ from collections.abc import Callable
 from typing import Any
 
 from rig import (
+    Database,
     Member,
     Postgres,
     new_folder,
@@ -37,10 +36,10 @@ from rig import (
     until,
 )
 
-from .job_records import fill_job_records, has_job_records, read_job_records
-from .keys import fill_keys, has_keys, read_keys
+from .job_records import fill_job_records, read_job_records
+from .keys import fill_keys, read_keys
 from .member import attempt_command, start_member
-from .reclaim import reclaim_keyspaces, reclaim_namespaces, reclaims
+from .reclaim import reclaim_keyspaces, reclaim_namespaces
 
 CLUSTER = "5f3a0c1d2e4b69788796a5b4c3d2e1f0"
 # The data contains the peer addresses. Dedicated loopback addresses keep their ports free on any
@@ -56,7 +55,7 @@ READS = {
 CONFIGURATION = ["tenure.toml", "admin.token", "unit.token"]
 
 
-def leaseholders(database: Postgres) -> list[str]:
+def leaseholders(database: Database) -> list[str]:
     columns = "namespace, name, holder, token, md5(value), ttl"
     return database.query(f"SELECT {columns} FROM tenure.leaseholders ORDER BY token").splitlines()
 
@@ -92,10 +91,7 @@ def fill(member: Member) -> None:
     call("namespaces", change={"namespace": "prod", "leases_max": "2000", "ttl_ms_min": 5000})
     claim("db/primary", "mysql/0", instance="11", seq="1", value="10.0.0.1:3306")
     claim("db/primary", "mysql/1", namespace="prod")
-    # Composed and decomposed: two leases in version 1. Later versions refuse the second claim.
     claim("stra\u00dfe/caf\u00e9", "mysql/0")
-    decomposed = {"name": "stra\u00dfe/cafe\u0301", "holder": "mysql/1", "ttl_ms": DAY}
-    member.http("POST", "/v1/claim", decomposed)
     claim("pinned", "mysql/0")
     call("pin", name="pinned", entity="machine-0", why="an upgrade")
     call("pin", name="free-and-pinned", entity="machine-0", why="an upgrade")
@@ -119,40 +115,41 @@ def fill(member: Member) -> None:
     call("claim", names=["acct/1", "acct/2"], holder="a", ttl_ms=DAY)
     slot = call("acquire", name="gpu", slots=2, holder="a", ttl_ms=DAY, instance="15", seq="1")
     call("extend", name=slot["name"], token=slot["token"], instance="15")
-    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 4:
-        call("namespaces", change={"namespace": "jobs", "release_cooldown_ms_max": DAY})
-    if has_jobs(member):
-        attempt = {"name": "nightly", "occurrence": "2026-12-26", "started_at_ms": 1798254000000}
-        token = claim("nightly", "a")
-        call("report", **attempt, token=token, outcome="succeeded", ran_ms=61000, exit_code=0)
-        call("release", name="nightly", token=token)
-        token = claim("nightly", "b")
-        call("report", **attempt, token=token)
-        call("release", name="nightly", token=token)
-    if reclaims(member) and member.token:
+    fill_shards(member)
+    call("namespaces", change={"namespace": "jobs", "release_cooldown_ms_max": DAY})
+    attempt = {"name": "nightly", "occurrence": "2026-12-26", "started_at_ms": 1798254000000}
+    token = claim("nightly", "a")
+    call("report", **attempt, token=token, outcome="succeeded", ran_ms=61000, exit_code=0)
+    call("release", name="nightly", token=token)
+    token = claim("nightly", "b")
+    call("report", **attempt, token=token)
+    call("release", name="nightly", token=token)
+    once = attempt_command(member, "run", "migrate", "--once-for", "v2.4.0", "--", "true")
+    assert once.returncode == 0, once.stderr
+    if member.token:
         reclaim_keyspaces(member)
-    if has_keys(member):
-        fill_keys(member)
-    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 8:
-        token = claim("long", "a", namespace="short")
-        call("namespaces", change={"namespace": "short", "ttl_ms_max": 10_000})
-        call("extend", namespace="short", name="long", token=token, value="above the limit")
-    if member.ask("/v1/hello")["cluster_version"] >= 10:
-        token = claim("cron", "a")
-        attempt |= {
-            "name": "cron",
-            "occurrence": "2026-12-26T03:00",
-            "cron": "0 3 * * *",
-            "zone": "UTC",
-        }
-        call("report", **attempt, token=token, outcome="timed_out", ran_ms=61000)
-    if has_job_records(member):
-        fill_job_records(member)
+    fill_keys(member)
+    token = claim("long", "a", namespace="short")
+    call("namespaces", change={"namespace": "short", "ttl_ms_max": 10_000})
+    call("extend", namespace="short", name="long", token=token, value="above the limit")
+    attempt |= {
+        "name": "cron",
+        "occurrence": "2026-12-26T03:00",
+        "cron": "0 3 * * *",
+        "zone": "UTC",
+    }
+    call("report", **attempt, token=claim("cron", "a"), outcome="timed_out", ran_ms=61000)
+    fill_job_records(member)
 
 
-def has_jobs(member: Member) -> bool:
-    version: int = member.http("GET", "/v1/hello")[1]["cluster_version"]
-    return version >= 6
+def fill_shards(member: Member) -> None:
+    """Two workers own four shards, and the work of one shard fails."""
+    for number in range(4):
+        life = {"instance": str(20 + number), "ttl_ms": DAY}
+        acquire = {"name": "events", "slots": 4, "holder": f"worker-{number % 2}", "seq": "1"}
+        shard = member.ask("/v1/acquire", acquire | life)
+        value = {"value": "failing: OSError"} if number == 3 else {}
+        member.ask("/v1/extend", {"name": shard["name"], "token": shard["token"]} | life | value)
 
 
 def snapshot_taken(data: pathlib.Path) -> bool:
@@ -188,19 +185,15 @@ def reads(member: Member) -> dict[str, Any]:
     for token in answers["tokens"]["tokens"]:
         token.pop("idle_ms", None)
         token.pop("open", None)
-    if has_jobs(member):
-        answers["jobs"] = member.http("GET", "/v1/jobs")[1]["jobs"]
-        for job in answers["jobs"]:
-            # The other fields depend on today's date.
-            if schedule := job.get("schedule"):
-                job["schedule"] = [schedule["cron"], schedule["zone"]]
-    if has_job_records(member):
-        answers["job_records"] = read_job_records(member)
-    if has_keys(member):
-        answers |= read_keys(member)
-    if member.ask("/v1/hello")["cluster_version"] >= 10:
-        # Without managed certificates, only the status names an invitation.
-        answers["invitations"] = re.findall(r"--revoke (\w+)", str(member.ask("/v1/status")))
+    answers["jobs"] = member.ask("/v1/jobs")["jobs"]
+    for job in answers["jobs"]:
+        # The other fields depend on today's date.
+        if schedule := job.get("schedule"):
+            job["schedule"] = [schedule["cron"], schedule["zone"]]
+    answers["job_records"] = read_job_records(member)
+    answers |= read_keys(member)
+    # Without managed certificates, only the status names an invitation.
+    answers["invitations"] = re.findall(r"--revoke (\w+)", str(member.ask("/v1/status")))
     return answers
 
 
@@ -250,12 +243,10 @@ def create_tokens(member: Member, folder: pathlib.Path) -> None:
     assert unit.returncode == 0, unit.stderr
     role = attempt_command(member, "token", "create", "nightly", "--role", "backup")
     assert role.returncode == 0, role.stderr
-    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 5:
-        flags = ["--role", "app", "--namespace", "prod", "--lease", "billing", "--lease", "mail"]
-        app = attempt_command(member, "token", "create", "shop", *flags)
-        assert app.returncode == 0, app.stderr
-    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 8:
-        assert repeat_job(member, app.stdout) == 200
+    flags = ["--role", "app", "--namespace", "prod", "--lease", "billing", "--lease", "mail"]
+    app = attempt_command(member, "token", "create", "shop", *flags)
+    assert app.returncode == 0, app.stderr
+    assert repeat_job(member, app.stdout) == 200
     (folder / "admin.token").write_text(f"{member.token}\n")
     (folder / "unit.token").write_text(unit.stdout)
 
@@ -265,8 +256,7 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         folder = new_folder(stack)
         made = folder / "made"
         token = init(made)
-        if "--managed" in run_tenure("init", "--help"):
-            invite(made)
+        invite(made)
         first_token = tomllib.loads((made / "tenure.toml").read_text())["auth"]["first_token"]
         # Use the cluster identity of the token. Omit the certificates: they would expire, and do
         # not affect the stored data.
@@ -275,7 +265,7 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         member = start_member(stack, folder, ["--config", str(folder / "tenure.toml")], token)
         create_tokens(member, folder)
         fill(member)
-        if name == "single" and reclaims(member):
+        if name == "single":
             reclaim_namespaces(member)
         if name == "snapshot":
             fill_until_snapshot(member, lambda: snapshot_taken(folder / "data"))

@@ -150,13 +150,12 @@ fn links_between_pages_resolve() {
     assert!(checked > 50, "only {checked} links were found");
 }
 
-/// Covers comments, messages and alerts. The files of earlier releases cannot change.
+/// Covers comments, messages and alerts. The data of releases cannot change.
 #[test]
 fn pages_named_in_code_exist() {
     let mut checked = 0;
     let mut broken = Vec::new();
-    let released = ["tests/released/data/", "tests/released/programs/"];
-    for file in select(|path| !path.ends_with(".md") && !released.iter().any(|it| path.starts_with(it))) {
+    for file in select(|path| !path.ends_with(".md") && !path.starts_with("tests/released/data/")) {
         let Ok(text) = fs::read_to_string(&file) else { continue };
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-_#*".contains(c));
         for link in words.map(|word| word.trim_matches(['.', '/'])).filter(|word| word.starts_with("docs/")) {

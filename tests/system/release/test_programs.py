@@ -63,14 +63,14 @@ def test_arm_member_follows_and_leads_x86_members(
 
 
 @pytest.mark.parametrize("arm", ["deb"], indirect=True)
-def test_arm_program_opens_the_data_of_every_version(
+def test_arm_program_opens_the_data_of_every_release(
     stack: contextlib.ExitStack, arm: tuple[str, ...]
 ) -> None:
     wrapper = new_folder(stack) / "tenure"
     wrapper.write_text(f'#!/bin/sh\nexec {" ".join(arm)} "$@"\n')
     wrapper.chmod(0o755)
-    tests = ROOT / "tests/released/test_released.py::Data"
-    selection = ("-k", "open_completely or are_restored")
+    tests = ROOT / "tests/released/test_data.py"
+    selection = ("-k", "folder_opens or schema_opens or is_restored")
     run(ROOT / "tests/pytest", tests, *selection, env={"TENURE_BIN": str(wrapper)})
 
 
