@@ -305,7 +305,7 @@ groups:
           runbook_url: docs/reference/monitoring.md#lost-audit-lines
 
       - alert: TenureChangeUnfinished
-        expr: max by (job) (tenure_problem{code=~"mixed_versions|old_version|upgrade_pending|old_ca"}) == 1
+        expr: max by (job) (tenure_problem{code=~"mixed_versions|upgrade_pending|old_ca"}) == 1
         for: 24h
         labels:
           severity: warning
@@ -319,7 +319,7 @@ groups:
         expr: |
           max by (job, code) (
             tenure_problem{
-              code!~"mixed_versions|old_version|upgrade_pending|old_ca|member_unhealthy|draining|audit_lines_lost",
+              code!~"mixed_versions|upgrade_pending|old_ca|member_unhealthy|draining|audit_lines_lost",
               code!~"certificate_expiring|certificate_expired|token_expiring|disk_low|connections_high|limit_high"
             } == 1
             unless (

@@ -118,10 +118,11 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
-    /// Raise the cluster version, to enable the features of this release. This cannot be undone.
+    /// Finish an upgrade now, and enable the features of this release. This cannot be undone.
     ///
-    /// First install this release on every member; all members must be running. Afterwards, earlier
-    /// releases can no longer run the cluster. A new cluster needs no upgrade.
+    /// The cluster does that by itself once all members have run this release for five minutes,
+    /// unless one has the setting upgrade.postpone. All members must be running. Afterwards, the
+    /// previous release can no longer run the cluster.
     Upgrade {
         /// Do not ask for confirmation. The command asks only on a terminal.
         #[arg(long)]

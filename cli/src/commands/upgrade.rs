@@ -1,4 +1,4 @@
-//! `tenure members upgrade`: raises the cluster version.
+//! `tenure members upgrade`: raises the cluster version at once.
 
 use std::io::{IsTerminal, stderr, stdin};
 
@@ -38,14 +38,7 @@ pub(crate) fn upgrade(admin: &AdminArgs, is_confirmed: bool) -> Result<Exit, Fai
 fn versions(admin: &AdminArgs) -> Result<(u32, u32), Failure> {
     let hello = Call::Hello(Hello { version: api::VERSION, ..Hello::default() });
     let Reply::Welcome(welcome) = admin.cluster.call(hello)? else { return Err(unexpected_reply()) };
-    welcome.cluster_version.zip(welcome.cluster_version_max).ok_or_else(|| {
-        let message = format!(
-            "member {} runs an earlier release of Tenure; nothing was changed. Install this release on \
-             every member, and retry",
-            welcome.member
-        );
-        Failure::new(Exit::Refused, api::wire::Code::Members.as_str(), message)
-    })
+    welcome.cluster_version.zip(welcome.cluster_version_max).ok_or_else(unexpected_reply)
 }
 
 fn confirm() -> Result<(), Failure> {

@@ -1,14 +1,13 @@
-//! Upgrades a loaded cluster from an earlier release. `tests/released/upgrade` builds those
-//! programs, and passes them with their format versions, as in `TENURE_PREVIOUS=1=PATH:3=PATH`.
-//! Without that variable, the test upgrades from the current program, which amounts to rolling
-//! restarts.
+//! Upgrades a loaded cluster from the previous release. `tests/released/upgrade` builds that program,
+//! and passes it in `TENURE_PREVIOUS`. Without that variable, the test upgrades from the current
+//! program, which amounts to rolling restarts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use api::rules::{APP_ROLE_SINCE, CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
-use support::{Cluster, Process, Server, binary, tenure, until};
+use api::rules::{CLUSTER_VERSION_KNOWN, CLUSTER_VERSION_SERVED};
+use support::{Cluster, Process, Server, binary, tenure, until, until_within};
 use tenure_client::{Acquire, Session};
 
 use crate::cluster::connect;
@@ -17,24 +16,17 @@ use crate::extends::wait_for_extends;
 /// The number of leases held throughout the test.
 const LEASES: usize = 50;
 const TTL: Duration = Duration::from_secs(10);
+/// How long all members run the new program before the upgrade finishes.
+const FINISHES_AFTER: Duration = Duration::from_mins(5);
+const POSTPONED: &[(&str, &str)] = &[("TENURE_UPGRADE_POSTPONE", "true")];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_and_rollback_lose_no_lease() {
-    let current = format!("{CLUSTER_VERSION_KNOWN}={}", binary());
-    for entry in std::env::var("TENURE_PREVIOUS").unwrap_or(current).split(':') {
-        let (version, program) = entry.split_once('=').expect("VERSION=PATH");
-        println!("upgrading from format version {version}");
-        upgrade_from(version.parse().unwrap(), program).await;
-    }
-}
-
-async fn upgrade_from(version: u32, old: &str) {
-    let (new, is_older) = (binary(), version < CLUSTER_VERSION_KNOWN);
+    let new = binary();
+    let old = &std::env::var("TENURE_PREVIOUS").unwrap_or_else(|_| new.to_owned());
+    let is_older = old != new;
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_as(old, folder.path(), &[]);
-    // Creating these tokens raises the cluster version to the highest that the old program
-    // supports.
-    cluster.done(&["token", "create", "t", "--role", if version == 1 { "auditor" } else { "backup" }]);
     let session = connect(&cluster).await;
     let mut guards = Vec::new();
     for n in 0..LEASES {
@@ -43,42 +35,42 @@ async fn upgrade_from(version: u32, old: &str) {
     let stop = Arc::new(AtomicBool::new(false));
     let load = tokio::spawn(claim_and_release(connect(&cluster).await, Arc::clone(&stop)));
 
-    restart(&mut cluster, &[1], new);
+    restart(&mut cluster, &[1], new, POSTPONED);
     if is_older {
         until("the status shows mixed versions", || has_reason(&cluster, "mixed_versions"));
-        assert_eq!(run(&cluster, &["members", "upgrade"], &[]).0, Some(1));
-    }
-    let has_mixed_locks = old != new && version >= LOCKS_SINCE;
-    if has_mixed_locks {
+        assert_eq!(run(&cluster, &["members", "upgrade"]).0, Some(1));
         assert_locks_work(&cluster, [old, new], "new-leader");
     }
-    restart(&mut cluster, &[2, 3], new);
+    restart(&mut cluster, &[2, 3], new, &[]);
     until("the status shows the next step", || has_reason(&cluster, "upgrade_pending") == is_older);
-    if version < LOCKS_SINCE {
-        let (code, stdout, stderr) = run_once(&cluster);
-        assert!(code == Some(1) && stdout.is_empty() && stderr.contains("error[version]"), "{stderr}");
+    if is_older {
+        let since = Instant::now();
+        while since.elapsed() < FINISHES_AFTER + TTL {
+            assert_eq!(version(&cluster), CLUSTER_VERSION_SERVED, "a follower postpones the upgrade");
+            wait_for_extends(&guards).await;
+        }
     }
-    wait_for_extends(&guards).await;
 
     // The old program must read everything that the new one wrote, as leader and as follower.
-    restart(&mut cluster, &[3], old);
-    if has_mixed_locks {
+    restart(&mut cluster, &[3], old, &[]);
+    if is_older {
         assert_locks_work(&cluster, [old, new], "old-leader");
     }
-    restart(&mut cluster, &[2, 1], old);
+    restart(&mut cluster, &[2, 1], old, &[]);
     wait_for_extends(&guards).await;
 
-    restart(&mut cluster, &[1, 2, 3], new);
-    let create_app = ["token", "create", "billing", "--role", "app", "--namespace", "prod"];
-    if version < APP_ROLE_SINCE {
-        // The token must not raise the cluster version, because that would prevent a rollback.
-        let (code, _, stderr) = run(&cluster, &create_app, &[]);
-        assert!(code == Some(1) && stderr.contains("error[version]"), "{stderr}");
-    }
-    assert_eq!(cluster.done(&["members", "upgrade"]).trim(), CLUSTER_VERSION_KNOWN.to_string());
-    assert_eq!(run_once(&cluster).1, "ran\n");
-    cluster.done(&create_app);
+    restart(&mut cluster, &[1, 2], new, &[]);
+    let last_start = Instant::now();
+    restart(&mut cluster, &[3], new, &[]);
+    until_within(2 * FINISHES_AFTER, "the upgrade is finished", || {
+        std::thread::sleep(Duration::from_millis(500));
+        version(&cluster) == CLUSTER_VERSION_KNOWN
+    });
+    assert!(!is_older || last_start.elapsed() >= FINISHES_AFTER, "{:?}", last_start.elapsed());
     assert!(!has_reason(&cluster, "upgrade_pending") && !has_reason(&cluster, "mixed_versions"));
+    if is_older {
+        assert_locks_work(&cluster, [old, new], "finished");
+    }
     wait_for_extends(&guards).await;
 
     stop.store(true, Ordering::Relaxed);
@@ -102,8 +94,8 @@ fn assert_locks_work(cluster: &Cluster, programs: [&str; 2], phase: &str) {
             let jobs = [
                 (format!("{name}/pool --slots 2"), "ran\n"),
                 (format!("{name}/a {name}/b"), "ran\n"),
-                (format!("{name}/job --once-for v1"), "ran\n"),
-                (format!("{name}/job --once-for v1"), ""),
+                (format!("{name}/job --once-for today"), "ran\n"),
+                (format!("{name}/job --once-for today"), ""),
             ];
             for (job, expected) in jobs {
                 let line = format!("run {job} --ttl 1m --patience 60s --endpoints {endpoint} -- echo ran");
@@ -143,15 +135,15 @@ fn acquire(name: &str) -> Acquire {
 
 /// Restarts each member as docs/guide/operating.md describes, and then makes it the leader. So both
 /// versions get to lead a mixed cluster.
-fn restart(cluster: &mut Cluster, members: &[u64], program: &str) {
+fn restart(cluster: &mut Cluster, members: &[u64], program: &str, variables: &[(&str, &str)]) {
     for &member in members {
         let id = member.to_string();
         let succeeds = |cluster: &Cluster, words: &[&str]| {
-            until(&words.join(" "), || run(cluster, words, &[]).0 == Some(0));
+            until(&words.join(" "), || run(cluster, words).0 == Some(0));
         };
         succeeds(cluster, &["members", "drain", &id]);
         cluster.stop(member);
-        cluster.start_by_hand_as(program, member);
+        cluster.start_by_hand_as(program, variables, member);
         succeeds(cluster, &["members", "drain", &id, "--end"]);
         until("the member is ready", || cluster.is_ready(member));
         succeeds(cluster, &["members", "transfer-leadership", &id]);
@@ -175,18 +167,19 @@ async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
 
 fn has_reason(cluster: &Cluster, code: &str) -> bool {
     let status: api::wire::ClusterStatus =
-        serde_json::from_str(&run(cluster, &["status", "--json"], &[]).1).unwrap();
+        serde_json::from_str(&run(cluster, &["status", "--json"]).1).unwrap();
     status.reasons.iter().any(|reason| reason.code == code)
 }
 
-fn run_once(cluster: &Cluster) -> (Option<i32>, String, String) {
-    run(cluster, &["run", "--once-for", "v1", "job"], &["--", "echo", "ran"])
+fn version(cluster: &Cluster) -> u32 {
+    let hello = support::get(cluster.member(1).clients, "/v1/hello").json();
+    serde_json::from_value(hello["cluster_version"].clone()).unwrap()
 }
 
 /// Runs a command at member 1. Returns its exit code, stdout and stderr.
-fn run(cluster: &Cluster, words: &[&str], more: &[&str]) -> (Option<i32>, String, String) {
+fn run(cluster: &Cluster, words: &[&str]) -> (Option<i32>, String, String) {
     let endpoint = cluster.member(1).clients.to_string();
-    let output = tenure(words).args(more).env("TENURE_ENDPOINTS", endpoint).output().unwrap();
+    let output = tenure(words).env("TENURE_ENDPOINTS", endpoint).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code(), text(output.stdout), text(output.stderr))
 }

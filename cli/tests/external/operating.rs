@@ -15,11 +15,6 @@ fn readiness_script(port: u16) -> String {
     script.replace("b.example:7400", &format!("localhost:{port}")).replace("/etc/tenure", "tenure")
 }
 
-/// The same step with an operator's certificate.
-fn authenticated(script: &str) -> String {
-    format!(r#". ./tenure/operator.env; {} --cert "$TENURE_CERT" --key "$TENURE_KEY""#, script.trim_end())
-}
-
 /// Runs a script in `folder`. The exit code is 124 if the script does not end.
 fn run(script: &str, folder: &Path) -> Output {
     let mut command = program("timeout");
@@ -29,16 +24,12 @@ fn run(script: &str, folder: &Path) -> Output {
 
 /// Without a credential, `/readyz` omits the details.
 #[test]
-fn wait_for_readiness_authenticates_and_gives_up() {
+fn wait_for_readiness_succeeds_or_gives_up() {
     let (parent, closed) = (TempDir::new().expect("a temporary folder"), Port::reserve());
     let member = Server::of(&init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]));
     let script = readiness_script(member.port());
     let output = run(&script, parent.path());
     assert!(output.status.success(), "{output:?}");
-
-    let output = run(&authenticated(&script), parent.path());
-    let body: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    assert!(output.status.success() && body["ready"] == true && !body["member"].is_null(), "{output:?}");
 
     let script = readiness_script(closed.address.port());
     let output = run(&script.replace("--retry 120", "--retry 1"), parent.path());

@@ -199,6 +199,25 @@ fn no_stubs_or_ignored_tests() {
     }
 }
 
+/// The migration raises every cluster to a version that has all of these.
+#[test]
+fn only_the_table_knows_old_cluster_versions() {
+    let versions = fs::read_to_string(root().join("crates/lease/src/versions.rs")).unwrap();
+    let constants =
+        versions.lines().filter_map(|line| line.strip_prefix("pub const ")?.split_once(": u32 = "));
+    let is_old = |number: &str| {
+        number.trim_end_matches(';').parse().is_ok_and(|it: u32| it <= lease::CLUSTER_VERSION_SERVED)
+    };
+    let old: Vec<_> = constants.filter(|(_, number)| is_old(number)).map(|(name, _)| name).collect();
+    assert!(old.len() > 10, "{old:?}");
+    for (folder, _) in CRATES.iter().filter(|(folder, _)| *folder != "crates/lease") {
+        for file in product_files(&root().join(folder).join("src")) {
+            let code = code(&file);
+            assert_eq!(old.iter().find(|name| code.contains(**name)), None, "{}", relative(&file));
+        }
+    }
+}
+
 /// Cargo does not look for test files in these crates, so a file without a `mod` would never run.
 #[test]
 fn every_test_file_is_compiled() {

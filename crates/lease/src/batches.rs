@@ -5,8 +5,8 @@ use crate::job_records::{AttemptDetails, JobChange};
 use crate::keys::Txn;
 use crate::{
     Change, Claim, ClaimAll, END_COOLDOWN_SINCE, Entity, GrantNext, JOB_RECORDS_SINCE, JOBS_SINCE,
-    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, RUN_REQUESTS_SINCE, Reason, Report,
-    RevokeWhen, Seq, Successor, Time, Token, Ttl, Unused, Value,
+    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, RENAME_SINCE, RUN_REQUESTS_SINCE, Reason,
+    Rename, Report, RevokeWhen, Seq, Successor, Time, Token, Ttl, Unused, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply_batch`].
@@ -174,6 +174,8 @@ pub enum Command {
     Txn(Txn),
     /// Removes a namespace or keyspace, unless it was used again. Idempotent.
     Reclaim(Unused),
+    /// Moves a lease to another key, and keeps its grant. Idempotent.
+    Rename(Box<Rename>),
 }
 
 impl Command {
@@ -198,6 +200,7 @@ impl Command {
             | Command::ForgetJob { .. }
             | Command::Txn(_)
             | Command::Reclaim(_)
+            | Command::Rename(_)
             | Command::Set { .. }
             | Command::Initialize { .. } => None,
         }
@@ -228,6 +231,7 @@ impl Command {
             Command::Txn(_) => KEYS_SINCE,
             Command::EndCooldown { .. } => END_COOLDOWN_SINCE,
             Command::Reclaim(_) => RECLAIM_SINCE,
+            Command::Rename(_) => RENAME_SINCE,
             _ => 0,
         }
     }

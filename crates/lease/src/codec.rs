@@ -35,6 +35,8 @@
 //!     20  reclaim keyspace       namespace text, revision i64
 //!     21  report attempt         token u64, report, details (from cluster version 12 on)
 //!     22  change job  key, time u64 Unix ms, job change (likewise)
+//!     23  rename      old key, new key, count u32, count x (old spelling text, new spelling text)
+//!                     (from cluster version 14 on)
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns

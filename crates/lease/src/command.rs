@@ -90,6 +90,17 @@ pub struct Successor {
     pub confirm: Ttl,
 }
 
+/// A new key for a lease, and new spellings for the texts in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rename {
+    /// The stored key.
+    pub from: Key,
+    /// The new key. It may be the same.
+    pub to: Key,
+    /// The old and the new spelling of holders, and of the owners of pins.
+    pub spellings: Vec<(Holder, Holder)>,
+}
+
 /// When a revoked grant ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RevokeWhen {

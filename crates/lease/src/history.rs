@@ -41,6 +41,21 @@ impl History {
         Arc::make_mut(&mut self.items).pop_front()
     }
 
+    /// Removes the ends of one record, and returns them, oldest first.
+    pub(crate) fn take(&mut self, slot: Slot) -> Vec<Item> {
+        let taken = self.iter().filter(|item| item.slot == slot).cloned().collect();
+        Arc::make_mut(&mut self.items).retain(|item| item.slot != slot);
+        taken
+    }
+
+    /// Inserts an end in the order of time, and of tokens within one time.
+    pub(crate) fn insert(&mut self, item: Item) {
+        let order = |it: &Item| (it.end.at, it.token);
+        let position =
+            self.items.iter().rposition(|other| order(other) <= order(&item)).map_or(0, |at| at + 1);
+        Arc::make_mut(&mut self.items).insert(position, item);
+    }
+
     pub(crate) fn find(&self, token: Token) -> Option<&Arc<End>> {
         self.items.iter().rev().find(|item| item.token == token).map(|item| &item.end)
     }

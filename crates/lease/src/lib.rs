@@ -24,14 +24,14 @@
 //! |---|---|
 //! | `types`, `time`, `text`, `limits`, [`batches`], `command`, `outcome`, `event` | inputs and outputs |
 //! | `versions` | which features a cluster may use |
-//! | `table`, `claim_all` | apply a batch |
+//! | `table`, `claim_all`, `rename` | apply a batch |
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `name_prefix`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
 //! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `attempt`, `jobs`, `job_grants`, [`job_records`] | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
-//! | `views`, `scan`, `pool`, `non_ascii` | reads |
+//! | `views`, `scan`, `pool` | reads |
 //! | `codec`, `snapshot` | binary formats |
 //! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
 //! | `check`, [`mutants`] | invariants, and planted bugs that test the simulations |
@@ -62,13 +62,13 @@ pub mod mutants;
 mod name_prefix;
 mod names;
 mod namespace;
-mod non_ascii;
 mod outcome;
 mod overtaken;
 mod pool;
 mod reclaim;
 mod record;
 mod recover;
+mod rename;
 mod reserve;
 mod retention;
 mod rules;
@@ -94,11 +94,10 @@ pub use event::*;
 pub use invitation::*;
 pub use jobs::*;
 pub use limits::*;
-pub use non_ascii::{JournalCursor, StoredTexts};
 pub use outcome::*;
 pub use pool::slot_number;
 pub use recover::Recovery;
-pub use scan::{Record, Records};
+pub use scan::{Record, Records, StoredTexts};
 pub use settings::*;
 pub use snapshot::FrozenTable;
 pub use table::Table;

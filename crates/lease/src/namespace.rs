@@ -39,6 +39,21 @@ impl NamespaceState {
         self.history.push(slot, end, held);
     }
 
+    /// Adds an end that may be older than others to the history.
+    pub(crate) fn insert_end(&mut self, item: Item) {
+        self.ended_claims.insert(item.slot, &item.end);
+        self.history.insert(item);
+    }
+
+    /// Removes the ends of one record from the history.
+    pub(crate) fn take_ends(&mut self, slot: Slot) -> Vec<Item> {
+        let items = self.history.take(slot);
+        for item in &items {
+            self.ended_claims.remove(slot, &item.end);
+        }
+        items
+    }
+
     /// Removes the oldest end from the history.
     pub(crate) fn pop_end(&mut self) -> Option<Item> {
         self.history.pop().inspect(|item| self.ended_claims.remove(item.slot, &item.end))

@@ -46,14 +46,10 @@ impl Table {
 
     /// Changes a record, and updates the counters and the deadline index.
     pub(crate) fn edit<R>(&mut self, slot: Slot, change: impl FnOnce(&mut Lease) -> R) -> R {
-        let token = |lease: &Lease| lease.grant.as_ref().map(|grant| grant.token);
-        let edited = self.slab.edit(slot, |lease| (Usage::of(lease), token(lease), change(lease)));
-        let Some((before, old_token, result)) = edited else { broken("a slot is empty") };
+        let edited = self.slab.edit(slot, |lease| (Usage::of(lease), change(lease)));
+        let Some((before, result)) = edited else { broken("a slot is empty") };
         let lease = self.lease(slot);
         let (after, due, space) = (Usage::of(lease), lease.due(), lease.space);
-        if token(lease) != old_token && !lease.holder().is_ascii() {
-            self.non_ascii.push(slot);
-        }
         self.update_counters(space, &before, &after);
         if let Some(due) = due {
             self.deadlines.place(slot, due);
@@ -84,9 +80,6 @@ impl Table {
         let space = self.spaces.get_or_create(&key.namespace, settings);
         let slot = self.slab.insert(Lease::new(space, key.name.as_str(), holder));
         self.spaces.get_mut(space).names.insert(slot, &self.slab);
-        if !(key.namespace.as_str().is_ascii() && key.name.as_str().is_ascii()) {
-            self.non_ascii.push(slot);
-        }
         slot
     }
 
@@ -131,7 +124,7 @@ impl Table {
         self.spaces.remove_if_unused(id);
     }
 
-    fn forget_record(&mut self, slot: Slot) {
+    pub(crate) fn forget_record(&mut self, slot: Slot) {
         let space = self.lease(slot).space;
         self.spaces.get_mut(space).names.remove(slot, &self.slab);
         let Some(lease) = self.slab.remove(slot) else { broken("a slot is empty") };

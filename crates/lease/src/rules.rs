@@ -73,6 +73,7 @@ impl Table {
             Command::Claim(claim) => self.slot(&claim.key),
             Command::GrantNext(grant_next) => self.slot(&grant_next.key),
             Command::Pin { key, .. } | Command::Unpin { key, .. } => self.slot(key),
+            Command::Rename(rename) => self.slot(&rename.from),
             _ => self.tokens.get(command.token()?).map(|(slot, _)| slot),
         }
     }
@@ -124,6 +125,7 @@ impl Table {
             }
             Command::ChangeJob { key, change, .. } => self.validate_job_change(key, change),
             Command::Reclaim(unused) => self.validate_reclaim(unused),
+            Command::Rename(rename) => self.validate_rename(rename),
             Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
             Command::Initialize { .. } if self.revision.0 == 0 => Ok(()),
             Command::Initialize { .. } => {

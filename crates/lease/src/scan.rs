@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::record::Lease;
 use crate::slab::{Page, walk};
-use crate::{End, EndReason, JournalCursor, Key, LeaseView, Namespace, StoredTexts, Table};
+use crate::{End, EndReason, Key, LeaseView, Namespace, Table};
 
 /// An immutable view of a table's records.
 #[derive(Debug)]
@@ -24,11 +24,43 @@ pub struct Record<'a> {
     lease: &'a Lease,
 }
 
+/// The texts of one record.
+#[derive(Clone, Copy, Debug)]
+pub struct StoredTexts<'a> {
+    /// The namespace of its key.
+    pub namespace: &'a Namespace,
+    /// The name of its key.
+    pub name: &'a str,
+    /// The holder of its grant, or empty.
+    pub holder: &'a str,
+}
+
+impl<'a> StoredTexts<'a> {
+    fn of(namespace: &'a Namespace, lease: &'a Lease) -> StoredTexts<'a> {
+        StoredTexts { namespace, name: lease.name(), holder: lease.holder() }
+    }
+}
+
 impl<'a> Record<'a> {
     /// Its key and holder.
     #[inline]
     pub fn texts(self) -> StoredTexts<'a> {
         StoredTexts::of(self.namespace, self.lease)
+    }
+
+    /// Its holder, its successor, the holder that its cooldown admits, and the owners of its pins.
+    pub fn parties(self) -> impl Iterator<Item = &'a str> {
+        let lease = self.lease;
+        let heir = lease.revoked().and_then(|revoked| revoked.successor_name());
+        let admitted = lease.cooldown().and_then(|cooldown| cooldown.admitted.as_ref());
+        let holder = lease.grant.as_ref().map(|_| lease.holder());
+        let others = heir.into_iter().chain(admitted).map(|holder| holder.as_str());
+        holder.into_iter().chain(others).chain(lease.pins().iter().map(|(entity, _)| entity.as_str()))
+    }
+
+    /// Whether it is held, pinned or in a cooldown.
+    pub fn is_in_use(self) -> bool {
+        self.lease.counts()
     }
 
     /// Whether it has a grant.
@@ -59,21 +91,6 @@ impl<'a> Record<'a> {
 }
 
 impl Table {
-    /// Visits each record that has received a text outside ASCII since `cursor`, and advances the
-    /// cursor. It may visit a record twice, and older records too.
-    pub fn visit_non_ascii(&self, cursor: &mut JournalCursor, visit: impl FnMut(StoredTexts<'_>)) {
-        let texts = |lease| {
-            let lease: &Lease = lease;
-            Some(StoredTexts::of(&self.spaces.get(lease.space).namespace, lease)).filter(|it| !it.is_ascii())
-        };
-        if let Some(slots) = self.non_ascii.after(cursor) {
-            slots.filter_map(|slot| texts(self.slab.get(*slot)?)).for_each(visit);
-        } else {
-            self.slab.iter().filter_map(|(_, lease)| texts(lease)).for_each(visit);
-        }
-        self.non_ascii.advance(cursor);
-    }
-
     /// Takes a view of the records. It costs one pointer for 32 of them.
     pub fn records(&self) -> Records {
         let mut namespaces = Vec::new();
@@ -122,61 +139,5 @@ impl Records {
     pub fn count(&self, is_wanted: impl Fn(StoredTexts<'_>) -> bool) -> u64 {
         let held = self.iter().filter(|(_, lease)| lease.grant.is_some());
         held.filter(|(namespace, lease)| is_wanted(StoredTexts::of(namespace, lease))).count() as u64
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::batches::{Batch, Command, Request};
-    use crate::non_ascii::JOURNAL_MAX;
-    use crate::{Claim, Holder, Instance, Name, Seq, TTL_DEFAULT, Time, Token};
-
-    fn apply(table: &mut Table, command: Command) {
-        let requests = vec![Request { not_after: None, command }];
-        table.apply_batch(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
-    }
-
-    fn claim(table: &mut Table, [namespace, name, holder]: [&str; 3]) {
-        let key = Key { namespace: Namespace::parse(namespace).unwrap(), name: Name::unchecked(name) };
-        let (holder, instance) = (Holder::unchecked(holder), Instance(1));
-        apply(
-            table,
-            Command::Claim(Claim { key, holder, instance, seq: Seq(1), ttl: TTL_DEFAULT, value: None }),
-        );
-    }
-
-    fn visited(table: &Table, cursor: &mut JournalCursor) -> Vec<String> {
-        let mut names = Vec::new();
-        table.visit_non_ascii(cursor, |texts| names.push(texts.name.to_owned()));
-        names
-    }
-
-    #[test]
-    fn reader_sees_each_new_text_once() {
-        let (mut table, mut cursor) = (Table::new(0), JournalCursor::default());
-        claim(&mut table, ["n", "a", "h"]);
-        claim(&mut table, ["n", "é", "h"]);
-        assert_eq!(visited(&table, &mut cursor), ["é"]);
-        claim(&mut table, ["é", "b", "h"]);
-        claim(&mut table, ["n", "ü", "h"]);
-        apply(&mut table, Command::Release { token: Token::from_u64(1) });
-        claim(&mut table, ["n", "a", "é"]);
-        assert_eq!(visited(&table, &mut cursor), ["b", "ü", "a"]);
-        assert_eq!(visited(&table, &mut cursor), [""; 0]);
-    }
-
-    #[test]
-    fn reader_misses_nothing_after_an_overflow_or_a_new_table() {
-        let (mut table, mut other, mut cursor) = (Table::new(0), Table::new(0), JournalCursor::default());
-        claim(&mut table, ["n", "é", "h"]);
-        claim(&mut other, ["n", "ä", "h"]);
-        assert_eq!(visited(&other, &mut cursor), ["ä"]);
-        assert_eq!(visited(&table, &mut cursor), ["é"]);
-        claim(&mut table, ["n", "ü", "h"]);
-        for _ in 0..JOURNAL_MAX {
-            table.non_ascii.push(0);
-        }
-        assert_eq!(visited(&table, &mut cursor), ["é", "ü"]);
     }
 }

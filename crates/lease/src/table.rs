@@ -38,7 +38,6 @@ use crate::error::broken;
 use crate::keys::Keys;
 use crate::name_prefix::NamePrefixes;
 use crate::namespace::Namespaces;
-use crate::non_ascii::Journal;
 use crate::record::{Lease, Revocation, Slot, StartTime};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
@@ -76,8 +75,6 @@ pub struct Table {
     pub(crate) held: u64,
     /// The number of records in a cooldown.
     pub(crate) cooling: u64,
-    /// The latest records with a text outside ASCII.
-    pub(crate) non_ascii: Journal,
     /// The reports of jobs.
     pub(crate) jobs: Jobs,
     /// The keys of etcd's API. Each key's lease is a live grant in its namespace.
@@ -243,6 +240,7 @@ impl Table {
                 Outcome::Done
             }
             Command::Reclaim(unused) => self.reclaim(unused),
+            Command::Rename(rename) => self.rename(slot, rename, step),
             Command::Set { version, changes } => self.set(*version, changes, step),
             Command::Initialize { cluster_version } => {
                 self.settings.cluster_version = self.settings.cluster_version.max(*cluster_version);
@@ -458,7 +456,7 @@ impl Table {
         step: &mut BatchState,
     ) -> GrantInfo {
         let since = StartTime::new(self.now);
-        // Below this version, older members must be able to read this member's snapshots.
+        // The snapshots of older versions have no start times.
         if self.settings.cluster_version >= LOCKS_SINCE
             && let Some(grant) = &mut self.lease_mut(slot).grant
         {

@@ -239,6 +239,13 @@ impl Holder {
     }
 }
 
+impl Entity {
+    /// Wraps a text that is valid as a holder.
+    pub(crate) fn unchecked(text: &str) -> Entity {
+        Entity(text.into())
+    }
+}
+
 impl Reason {
     /// Wraps a reason of our own.
     pub(crate) fn unchecked(text: &'static str) -> Reason {

@@ -1,5 +1,8 @@
 //! The cluster versions. A feature that older programs cannot read or apply is refused until the
 //! replicated setting `cluster_version` has reached the feature's version.
+//!
+//! Old log entries must replay under their own rules, so the table keeps every version. No other
+//! crate needs a version below [`CLUSTER_VERSION_SERVED`].
 
 /// The first `cluster_version` that supports credentials.
 pub const CREDENTIALS_SINCE: u32 = 1;
@@ -42,8 +45,12 @@ pub const JOB_RECORDS_SINCE: u32 = 12;
 /// The first `cluster_version` that orders and remembers a job's requests for a run, and notes how
 /// the grants of its attempts end.
 pub const RUN_REQUESTS_SINCE: u32 = 13;
+/// The first `cluster_version` that supports [`Command::Rename`](crate::batches::Command::Rename).
+pub const RENAME_SINCE: u32 = 14;
+/// The oldest `cluster_version` at which this program serves clients. It migrates older data first.
+pub const CLUSTER_VERSION_SERVED: u32 = RUN_REQUESTS_SINCE;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = RUN_REQUESTS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = RENAME_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -51,17 +58,8 @@ pub const CLUSTER_VERSION_KNOWN: u32 = RUN_REQUESTS_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
-        RUN_REQUESTS_SINCE.. => 12,
-        JOB_RECORDS_SINCE.. => 11,
-        DIRECT_SINCE.. => 10,
-        INVITATIONS_SINCE.. => 9,
-        RECLAIM_SINCE.. => 8,
-        END_COOLDOWN_SINCE.. => 7,
-        KEYS_SINCE.. => 6,
-        JOBS_SINCE.. => 5,
-        APP_ROLE_SINCE.. => 4,
-        LATE_CLAIMS_SINCE.. => 3,
-        LOCKS_SINCE.. => 2,
-        _ => 1,
+        ..LOCKS_SINCE => 1,
+        LOCKS_SINCE..CLUSTER_VERSION_KNOWN => cluster_version as u8 - 1,
+        CLUSTER_VERSION_KNOWN.. => CLUSTER_VERSION_KNOWN as u8 - 1,
     }
 }

@@ -97,8 +97,6 @@ pub struct Filter {
     pub prefix: Option<String>,
     /// Only held by this holder.
     pub holder: Option<Holder>,
-    /// Other spellings of `holder` that also match. Ignored without `holder`.
-    pub other_holders: Vec<Holder>,
     /// Only these names, and those under them.
     pub roots: Option<Vec<String>>,
 }
@@ -303,8 +301,7 @@ fn is_wanted(space: &NamespaceState, filter: &Filter) -> bool {
 
 fn is_held_by(lease: &Lease, filter: &Filter) -> bool {
     let Some(holder) = &filter.holder else { return true };
-    let mut wanted = std::iter::once(holder).chain(&filter.other_holders);
-    lease.grant.is_some() && wanted.any(|holder| lease.holder() == holder.as_str())
+    lease.grant.is_some() && lease.holder() == holder.as_str()
 }
 
 impl Lease {

@@ -212,6 +212,8 @@ fn command() -> BoxedStrategy<Command> {
             change
         }),
         key().prop_map(|key| Command::ForgetJob { key }),
+        (key(), key(), proptest::collection::vec((text(Holder::parse), text(Holder::parse)), 0..3))
+            .prop_map(|(from, to, spellings)| Command::Rename(Box::new(Rename { from, to, spellings }))),
         (text(Namespace::parse), token())
             .prop_map(|(namespace, last)| Command::Reclaim(Unused::Namespace { namespace, last })),
         (text(Namespace::parse), any::<i64>())
@@ -380,7 +382,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
     assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 23), 25, "an unknown command");
+    assert_eq!(refused(25, 24), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 

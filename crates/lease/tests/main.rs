@@ -17,5 +17,6 @@ mod model;
 mod outcome_bytes;
 mod reclaim;
 mod recovery;
+mod rename;
 mod scripts;
 mod snapshot_bytes;

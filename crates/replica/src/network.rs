@@ -51,17 +51,19 @@ pub struct SendError {
     pub why: String,
     /// Whether the frame may still have arrived.
     pub may_have_arrived: bool,
+    /// Whether the member runs, but speaks only a protocol that this program no longer has.
+    pub is_outdated: bool,
 }
 
 impl SendError {
     /// No byte of the frame was sent.
     pub fn never_left(why: impl Into<String>) -> SendError {
-        SendError { why: why.into(), may_have_arrived: false }
+        SendError { why: why.into(), may_have_arrived: false, is_outdated: false }
     }
 
     /// The frame may have arrived, but there was no response.
     pub fn unanswered(why: impl Into<String>) -> SendError {
-        SendError { why: why.into(), may_have_arrived: true }
+        SendError { why: why.into(), may_have_arrived: true, is_outdated: false }
     }
 }
 

@@ -108,8 +108,6 @@ struct Acquire {
     claim: Claim,
     /// Set if `claim.key` names a pool.
     pool: Option<PoolRequest>,
-    /// The acquire must not be sent to the leader yet, because the leader may not support pools.
-    is_held_back: bool,
     reply: ReplyFn<Answer>,
     /// The position in this member's queue, or in the leader's.
     place: Option<Ticket>,
@@ -186,14 +184,12 @@ impl Queue {
         reply: ReplyFn<Answer>,
     ) {
         let (given_up, is_begun, won, retention) = (false, false, None, None);
-        let is_held_back = pool.is_some() && via.is_none();
         self.placed += usize::from(place.is_some());
         let replaced = self.acquires.insert(
             id,
             Acquire {
                 claim,
                 pool,
-                is_held_back,
                 reply,
                 place,
                 retention,
@@ -208,9 +204,7 @@ impl Queue {
             },
         );
         debug_assert!(replaced.is_none(), "acquire {id} was added twice");
-        if !is_held_back {
-            self.note(AcquireChange::Added(id));
-        }
+        self.note(AcquireChange::Added(id));
     }
 
     fn note(&mut self, changed: AcquireChange) {
@@ -262,8 +256,7 @@ impl Queue {
         });
         let due = due.collect();
         self.placed = self.count_placed();
-        let sendable = self.acquires.iter().filter(|(_, acquire)| !acquire.is_held_back);
-        self.changed = Some(sendable.map(|(id, _)| AcquireChange::Added(*id)).collect());
+        self.changed = Some(self.acquires.keys().map(|id| AcquireChange::Added(*id)).collect());
         due
     }
 

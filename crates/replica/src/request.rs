@@ -74,7 +74,7 @@ pub struct AcquireOptions {
     /// Set if the claim's key names a pool.
     pub pool: Option<PoolRequest>,
     /// Whether a free lease is taken for its whole ttl in one entry. Ignored for a ttl above
-    /// [`lease::DIRECT_TTL_MAX`], and below cluster version [`lease::DIRECT_SINCE`].
+    /// [`lease::DIRECT_TTL_MAX`].
     pub is_direct: bool,
 }
 

@@ -102,7 +102,7 @@ impl Shared {
             removed: BTreeSet::new(),
             led: None,
             rewinds: 0,
-            first_version: 0,
+            first_version: lease::CLUSTER_VERSION_SERVED,
         };
         Shared {
             clock,

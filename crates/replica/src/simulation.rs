@@ -106,12 +106,10 @@ impl<E: Engine> Leader<E> {
             }
             _ => Vec::new(),
         };
-        let joins_pool = |change: &WaiterChange| matches!(change, WaiterChange::Joins { pool: Some(_), .. });
         let since = match &ask {
             PeerRequest::Commands(commands) => {
                 commands.iter().map(|it| it.request.command.since()).max().unwrap_or(0)
             }
-            PeerRequest::Sync(request) if request.changes.iter().any(joins_pool) => lease::LOCKS_SINCE,
             _ => 0,
         };
         let said = self.shared.serve(ask);

@@ -43,8 +43,7 @@ pub trait World: 'static {
     /// `lost` says whether the entry reports lost history.
     fn term_begun(_member: u64, _id: log::LogId, _lost: bool, _: &lease::Table) {}
 
-    /// The cluster version of a new cluster whose first members all support it. With 0, a new
-    /// cluster starts at the version that older programs use.
+    /// The cluster version of a new cluster whose first members all support it.
     fn first_cluster_version() -> u32 {
         lease::CLUSTER_VERSION_KNOWN
     }

@@ -281,23 +281,13 @@ async fn until(is_so: impl Fn() -> bool) {
 }
 
 #[tokio::test]
-async fn draining_needs_the_support_of_every_member() {
-    let cluster = Cluster::start(3).await;
+async fn member_is_drained_while_another_is_down() {
+    let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    let [silent, other] = cluster.others(leader)[..] else { panic!("three members") };
-    // This imitates an older version, which does not answer unknown requests.
-    cluster.switch.cut_one_way(leader, silent);
-    let drain = MemberChange::Drain { id: other, on: true };
-    let refused = change(&cluster.handle(leader), drain.clone()).await.unwrap_err().to_string();
-    assert!(
-        refused.contains(&format!("member {silent} did not confirm that it supports draining")),
-        "{refused}"
-    );
-    let members = change(&cluster.handle(leader), MemberChange::List).await.unwrap();
-    assert!(members.iter().all(|member| !member.drains), "{members:?}");
-    cluster.switch.mend();
-    let leader = cluster.leader().await;
-    assert!(change(&cluster.handle(leader), drain).await.is_ok());
+    let [down, other] = cluster.others(leader)[..] else { panic!("three members") };
+    cluster.stop(down).await;
+    let members = change(&cluster.handle(leader), MemberChange::Drain { id: other, on: true }).await.unwrap();
+    assert!(members.iter().all(|member| member.drains == (member.id == other)), "{members:?}");
 }
 
 #[tokio::test]
@@ -334,7 +324,6 @@ async fn cluster_version_needs_the_support_of_every_member() {
     assert!(change(&cluster.handle(other), knows(lease::CLUSTER_VERSION_KNOWN)).await.is_ok());
     let newer = change(&cluster.handle(other), knows(lease::CLUSTER_VERSION_KNOWN + 1)).await.unwrap_err();
     assert!(newer.to_string().contains("upgrade it first"), "{newer}");
-    // This imitates an older version, which does not answer unknown requests.
     cluster.switch.cut_one_way(leader, silent);
     let refused = change(&cluster.handle(leader), knows(lease::CLUSTER_VERSION_KNOWN)).await.unwrap_err();
     assert!(

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::common::cluster::{Cluster, FIRST_VERSION};
+use crate::common::cluster::Cluster;
 use crate::common::{acquire, ask, claim, key, read, token};
 use lease::batches::Command;
-use lease::{Claim, DIRECT_SINCE, GrantInfo, Outcome, Value};
+use lease::{Claim, GrantInfo, Outcome, Value};
 use replica::{AcquireOptions, Answer, Handle, PoolRequest};
 use tokio::sync::oneshot;
 
@@ -94,11 +94,4 @@ async fn acquire_that_waited_for_a_leader_is_unconfirmed() {
     for waiter in waiters {
         assert!(!waiter.await.confirmed);
     }
-}
-
-#[tokio::test]
-async fn older_cluster_version_has_no_direct_acquires() {
-    FIRST_VERSION.set(DIRECT_SINCE - 1);
-    let (cluster, [_, follower]) = start().await;
-    assert!(!direct(&cluster.handle(follower), "gpu", 15_000, ONE).await.confirmed);
 }

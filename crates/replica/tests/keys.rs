@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use lease::batches::Command;
 use lease::keys::{Branch, Decided, KeyRange, Operation, PutLease, Response, Txn};
-use lease::{KEYS_SINCE, Namespace, Outcome, Refusal, Ttl};
+use lease::{Namespace, Outcome, Refusal, Ttl};
 use replica::{Answer, Handle, Parts};
 
-use crate::common::cluster::{Cluster, FIRST_VERSION};
+use crate::common::cluster::Cluster;
 use crate::common::{Disks, JumpingClock, ask, options, read};
 
 fn txn(operation: Operation) -> Txn {
@@ -36,15 +36,6 @@ async fn only_a_scan_is_logged_without_a_dry_run() {
     let unchanged = Outcome::Refused(Refusal::Unchanged { revision: 1 });
     assert_eq!(delete(&leader, KeyRange::prefix(*b"a")).await, (unchanged.clone(), 1));
     assert_eq!(delete(&leader, KeyRange::one(*b"a")).await, (unchanged, 0));
-}
-
-#[tokio::test]
-async fn scan_is_not_logged_below_its_cluster_version() {
-    FIRST_VERSION.set(KEYS_SINCE - 1);
-    let cluster = Cluster::start(1).await;
-    let leader = cluster.handle(cluster.leader().await);
-    let refusal = Refusal::ClusterVersion { needed: KEYS_SINCE, current: KEYS_SINCE - 1 };
-    assert_eq!(delete(&leader, KeyRange::prefix(*b"a")).await, (Outcome::Refused(refusal), 0));
 }
 
 #[tokio::test]

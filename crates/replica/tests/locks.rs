@@ -1,4 +1,4 @@
-//! Tests cluster version 3 on three members: its start, its upgrade, pools and finished jobs.
+//! Tests three members: their cluster version, pools and finished jobs.
 // promise:once-a-period
 
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{Disks, acquire, ask, claim, key, options, read, token};
 use lease::batches::Command;
-use lease::{CLUSTER_VERSION_KNOWN, Change, ClaimAll, LOCKS_SINCE, Outcome, Refusal, Ttl};
+use lease::{CLUSTER_VERSION_KNOWN, CLUSTER_VERSION_SERVED, Change, ClaimAll, Outcome, Refusal, Rename, Ttl};
 use replica::{Answer, Handle, PoolRequest};
 use tokio::sync::oneshot;
 
@@ -72,7 +72,7 @@ async fn new_cluster_gets_the_version_of_its_oldest_voter() {
 
 #[tokio::test]
 async fn existing_cluster_refuses_new_requests_until_it_is_upgraded() {
-    FIRST_VERSION.set(0);
+    FIRST_VERSION.set(CLUSTER_VERSION_SERVED);
     let (mut cluster, ..) = start().await;
     FIRST_VERSION.set(CLUSTER_VERSION_KNOWN);
     for id in 1..=3 {
@@ -82,19 +82,16 @@ async fn existing_cluster_refuses_new_requests_until_it_is_upgraded() {
     }
     let leader = cluster.leader().await;
     let [leader, follower] = [leader, cluster.others(leader)[0]].map(|id| cluster.handle(id));
+    let rename = Command::Rename(Box::new(Rename { from: key("a"), to: key("b"), spellings: Vec::new() }));
     for handle in [&leader, &follower] {
-        let too_old = Refusal::ClusterVersion { needed: LOCKS_SINCE, current: 0 };
-        assert_eq!(refusal(ask(handle, claim_two()).await), too_old);
-        assert_eq!(refusal(acquire_slot(handle, "h1", TTL, TWO).await.unwrap()), too_old);
+        let too_old =
+            Refusal::ClusterVersion { needed: CLUSTER_VERSION_KNOWN, current: CLUSTER_VERSION_SERVED };
+        assert_eq!(refusal(ask(handle, rename.clone()).await), too_old);
     }
-    ask(&leader, Command::Set { version: 0, changes: vec![Change::ClusterVersion(LOCKS_SINCE)] }).await;
+    ask(&leader, Command::Set { version: 0, changes: vec![Change::ClusterVersion(CLUSTER_VERSION_KNOWN)] })
+        .await;
     // The follower may not have applied the upgrade yet.
-    let slot = acquire_slot(&follower, "h1", TTL, TWO);
-    assert!(matches!(
-        ask(&follower, claim_two()).await,
-        Answer::Decided { outcome: Outcome::GrantedAll(_), .. }
-    ));
-    assert!(matches!(slot.await, Ok(Answer::Slot { slot: 0, .. })));
+    assert!(matches!(ask(&follower, rename).await, Answer::Decided { outcome: Outcome::Done, .. }));
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Tests that a member that cannot follow the log executes nothing for a revoked credential.
 // promise:access-control
 
-use crate::common::cluster::{Cluster, FIRST_VERSION};
+use crate::common::cluster::Cluster;
 use crate::common::{ask, claim, extend, token};
 use lease::batches::Command;
 use lease::{Change, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
@@ -39,8 +39,8 @@ async fn ask_as(handle: &Handle, credential: CredentialId, command: Command) -> 
     answered.await.unwrap()
 }
 
-async fn lagging_member_serves_only_valid_credentials(cluster_version: u32) {
-    FIRST_VERSION.set(cluster_version);
+#[tokio::test]
+async fn lagging_member_serves_only_valid_credentials() {
     let cluster = Cluster::start(3).await;
     let id = cluster.leader().await;
     let (leader, follower) = (cluster.handle(id), cluster.others(id)[0]);
@@ -74,14 +74,4 @@ async fn lagging_member_serves_only_valid_credentials(cluster_version: u32) {
 
     ask(&leader, Command::Release { token: held }).await;
     assert_eq!(waited.await.unwrap(), Answer::Unauthenticated);
-}
-
-#[tokio::test]
-async fn leader_rejects_a_revoked_credential() {
-    lagging_member_serves_only_valid_credentials(lease::CLUSTER_VERSION_KNOWN).await;
-}
-
-#[tokio::test]
-async fn leader_rejects_a_revoked_credential_before_the_cluster_version_is_raised() {
-    lagging_member_serves_only_valid_credentials(lease::LOCKS_SINCE).await;
 }

@@ -67,6 +67,12 @@ pub enum ServeError {
         /// Where the log is kept: "disk" or "database".
         medium: &'static str,
     },
+    /// The data needs a migration, and the running member with this id could not follow it.
+    #[error(
+        "member {0} runs a release before 0.1.5, and this program cannot work beside it. The data was not \
+         migrated. Upgrade every member to 0.1.5 first, or stop all members before you start this release on them"
+    )]
+    OldMember(u64),
     /// A clock, a thread or a runtime is unavailable.
     #[error("{what}: {error}")]
     System {
@@ -164,7 +170,7 @@ impl ServeError {
             ServeError::Replica(StartError::Log(OpenError::Io { .. }) | StartError::Engine(_)) => {
                 ExitKind::Unavailable
             }
-            ServeError::Replica(_) => ExitKind::Refused,
+            ServeError::Replica(_) | ServeError::OldMember(_) => ExitKind::Refused,
             ServeError::Listen { error, .. } => match error.kind() {
                 // The address may come later, from DHCP, a VPN or a failover.
                 io::ErrorKind::AddrInUse | io::ErrorKind::AddrNotAvailable => ExitKind::Unavailable,

@@ -4,9 +4,6 @@
 //! combining mark on macOS. Names are compared as bytes, so each name is converted to the composed
 //! form (NFC, [UAX 15]) before it is looked up, compared or stored.
 //!
-//! The first release did not normalize names. `service::legacy_spelling` finds the names that it
-//! stored under other spellings.
-//!
 //! [UAX 15]: https://www.unicode.org/reports/tr15/
 
 use std::borrow::Cow;
@@ -44,11 +41,6 @@ pub(crate) fn composed(text: &str) -> Cow<'_, str> {
     let mut normalized = String::with_capacity(text.len());
     normalized.extend(text.nfc());
     if normalized == text { Cow::Borrowed(text) } else { Cow::Owned(normalized) }
-}
-
-/// `text` in its decomposed form, the most common other spelling.
-pub(crate) fn decomposed(text: &str) -> String {
-    text.nfd().collect()
 }
 
 /// The quick check of UAX 15. It also decides the vowel signs of Indic scripts, which the standard
@@ -89,18 +81,6 @@ fn block_of(index: usize) -> [Properties; BLOCK] {
     std::array::from_fn(|offset| Properties::of(character(offset)))
 }
 
-/// The start of composed `text` that is the same in every spelling. It is ASCII, without the three
-/// characters that have another spelling: K (U+212A), `;` (U+037E) and the backtick (U+1FEF).
-pub(crate) fn invariant_prefix(text: &str) -> &str {
-    let end = text.bytes().position(|byte| !byte.is_ascii() || matches!(byte, b'K' | b';' | b'`'));
-    &text[..end.unwrap_or(text.len())]
-}
-
-/// Whether composed `text` has no other spelling.
-pub(crate) fn is_invariant(text: &str) -> bool {
-    invariant_prefix(text).len() == text.len()
-}
-
 /// Whether both are spellings of one text.
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
     one == other || (!(one.is_ascii() && other.is_ascii()) && composed(one) == composed(other))
@@ -126,14 +106,6 @@ mod tests {
         for (spelling, letter) in [("\u{212a}", "K"), ("\u{1fbe}\u{308}\u{301}", "\u{390}")] {
             let count = NAME_BYTES_MAX / letter.len();
             assert_eq!(composed(&spelling.repeat(count)), letter.repeat(count));
-        }
-    }
-
-    #[test]
-    fn no_other_character_composes_to_invariant_ascii() {
-        for character in '\u{80}'..='\u{ffff}' {
-            let text = character.to_string();
-            assert_eq!(invariant_prefix(&composed(&text)), "", "{character:?}");
         }
     }
 

@@ -10,7 +10,7 @@ const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 fn leading() -> Node {
     let node = Node::start();
     let by = std::time::Instant::now() + PATIENCE;
-    while !node.server().status().leads {
+    while !node.server().status().leads || node.get("/readyz").status != 200 {
         assert!(std::time::Instant::now() < by, "the node did not become leader");
         std::thread::yield_now();
     }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use lease::Outcome;
 use lease::batches::Command;
 use lease::job_records::JobChange;
-use lease::{Change, JOB_RECORDS_SINCE, Outcome};
 
 macro_rules! define_counters {
     ($($counter:ident = $text:literal,)*) => {
@@ -99,7 +99,7 @@ define_counters! {
     WaitEnded = "waits cancelled or rejected",
     AcquireEnded = "acquires that ended without a grant",
     Unknown = "unknown answers",
-    Initialized = "locks: clusters started at version 3 or 4",
+    Initialized = "locks: clusters initialized",
     Upgraded = "locks: clusters upgraded",
     SlotGranted = "locks: slots granted from a queue",
     GrantedAll = "locks: claims of several names",
@@ -120,7 +120,6 @@ define_counters! {
     JobRepeatedAfterCrash = "jobs: successes repeated after a crash",
     JobRepeatedAfterExpiry = "jobs: successes repeated after the marker had ended",
     JobReported = "jobs: reports accepted",
-    JobRecordsEnabled = "jobs: upgrades to records",
     JobDetailsReported = "jobs: reports with details applied",
     JobRegistered = "jobs: registrations applied",
     JobPaused = "jobs: pauses applied",
@@ -192,9 +191,6 @@ impl fmt::Display for Totals {
 /// The counter of an applied command that concerns the records of jobs.
 pub(crate) fn job_counter(command: &Command, outcome: &Outcome) -> Option<Counter> {
     match (command, outcome) {
-        (Command::Set { changes, .. }, Outcome::Set { .. }) => {
-            changes.contains(&Change::ClusterVersion(JOB_RECORDS_SINCE)).then_some(Counter::JobRecordsEnabled)
-        }
         (Command::ReportAttempt { .. }, Outcome::Done) => Some(Counter::JobDetailsReported),
         (Command::ChangeJob { change, .. }, Outcome::Done) => match **change {
             JobChange::Register { .. } => Some(Counter::JobRegistered),

@@ -12,8 +12,8 @@
 //! Both simulations share the `invariants`, the random requests of `caller` and
 //! `operator_commands`, and the `front_end`.
 //!
-//! Each simulation has three workloads. The basic one stays at cluster version 0. The *locks*
-//! workload adds the requests of cluster version 3 (`lock_user`). The *jobs* workload calls a job
+//! Each simulation has three workloads. The basic one has only single leases. The *locks*
+//! workload adds pools, sets and cooldowns (`lock_user`). The *jobs* workload calls a job
 //! with named occurrences (`job_user`). The cluster simulation also has the *keys* workload, whose
 //! clients lock through etcd's API.
 

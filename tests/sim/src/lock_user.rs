@@ -1,4 +1,4 @@
-//! A program that uses the features of cluster version 3, one task at a time. It turns random
+//! A program that uses pools, sets and cooldowns, one task at a time. It turns random
 //! choices into inputs for the client's real state machine.
 //!
 //! ```text

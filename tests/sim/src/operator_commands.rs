@@ -5,15 +5,14 @@ use lease::batches::Command;
 use lease::job_records::JobChange;
 use lease::keys::{Branch, KeyRange, Operation, PutLease, Txn};
 use lease::{
-    Change, Claim, END_COOLDOWN_SINCE, Entity, Instance, JOB_RECORDS_SINCE, Key, LOCKS_SINCE, Name,
-    Namespace, RECLAIM_SINCE, RUN_REQUESTS_SINCE, Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table,
-    Token, Ttl, Unused, Value,
+    CLUSTER_VERSION_KNOWN, Change, Claim, Entity, Instance, Key, Name, Namespace, Reason, Rename, RevokeWhen,
+    Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused, Value,
 };
 use replica::GrantIdentity;
 
 use crate::front_end;
 use crate::rng::{MILLI, Rng};
-use crate::workload::{MARKERS, NAMES, NATIVE_VERSION, NIGHTLY, NIGHTLY_LEASES, index};
+use crate::workload::{MARKERS, NAMES, NIGHTLY, NIGHTLY_LEASES, index};
 
 pub(crate) fn pin(key: &Key) -> Command {
     let (entity, why) = (front_end::parsed(Entity::parse("op")), front_end::parsed(Reason::parse("")));
@@ -45,24 +44,30 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     holders: &[H],
 ) -> Option<Command> {
     let settings = table.settings();
-    if settings.cluster_version < NATIVE_VERSION {
-        let changes = vec![Change::ClusterVersion(LOCKS_SINCE.max(settings.cluster_version + 1))];
-        return rng.one_in(2).then_some(Command::Set { version: settings.version, changes });
+    if settings.cluster_version < CLUSTER_VERSION_KNOWN && rng.one_in(2) {
+        let changes = vec![Change::ClusterVersion(CLUSTER_VERSION_KNOWN)];
+        // The rename changes nothing, but a member of the previous release could not decode it.
+        let rename = Rename { from: key.clone(), to: key.clone(), spellings: Vec::new() };
+        return Some(if rng.one_in(2) {
+            Command::Set { version: settings.version, changes }
+        } else {
+            Command::Rename(Box::new(rename))
+        });
     }
     if table.jobs().get(&key.namespace, key.name.as_str()).is_some() && rng.one_in(8) {
         return Some(Command::ForgetJob { key: key.clone() });
     }
     let is_of_job = NIGHTLY_LEASES.contains(&index(key.name.as_str()));
-    if is_of_job && settings.cluster_version >= JOB_RECORDS_SINCE - 1 && rng.one_in(3) {
-        return Some(upgrade_or_change_job(rng, table, &key.namespace));
+    if is_of_job && rng.one_in(3) {
+        return Some(change_job(rng, table, &key.namespace));
     }
-    if settings.cluster_version >= RECLAIM_SINCE && rng.one_in(3) {
+    if rng.one_in(4) {
         return use_or_reclaim(rng, table);
     }
     let lease = table.get(key)?;
     if lease.cooldown.is_some() {
         let (_, end) = table.history(&key.namespace, Some(&key.name), 1 + rng.index(2)).pop()?;
-        if settings.cluster_version >= END_COOLDOWN_SINCE && rng.one_in(2) {
+        if rng.one_in(2) {
             return Some(Command::EndCooldown { token: end.token });
         }
         return Some(revoke(rng, end.token, holders));
@@ -75,18 +80,8 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     })
 }
 
-/// The upgrade waits for a report, so that there are attempts to migrate. Earlier changes are refused.
-fn upgrade_or_change_job(rng: &mut Rng, table: &Table, namespace: &Namespace) -> Command {
-    let settings = table.settings();
+fn change_job(rng: &mut Rng, table: &Table, namespace: &Namespace) -> Command {
     let is_known = table.jobs().get(namespace, NAMES[NIGHTLY]).is_some();
-    if is_known && settings.cluster_version < JOB_RECORDS_SINCE {
-        let changes = vec![Change::ClusterVersion(JOB_RECORDS_SINCE)];
-        return Command::Set { version: settings.version, changes };
-    }
-    if settings.cluster_version == JOB_RECORDS_SINCE && rng.one_in(4) {
-        let changes = vec![Change::ClusterVersion(RUN_REQUESTS_SINCE)];
-        return Command::Set { version: settings.version, changes };
-    }
     let at_ms = table.now().as_nanos() / MILLI;
     let by = front_end::parsed(Reason::parse("op"));
     let change = match rng.below(4) {
@@ -94,20 +89,9 @@ fn upgrade_or_change_job(rng: &mut Rng, table: &Table, namespace: &Namespace) ->
         1 if is_known => JobChange::Resume,
         2 if is_known => {
             let occurrence = front_end::parsed(Name::parse(&rng.within(&MARKERS).to_string()));
-            if settings.cluster_version < RUN_REQUESTS_SINCE {
-                JobChange::Run { occurrence, scheduled_at_ms: at_ms, by }
-            } else {
-                let follows =
-                    table.jobs().get(namespace, NAMES[NIGHTLY]).map_or(0, |it| it.record().request_count);
-                JobChange::Request {
-                    occurrence,
-                    scheduled_at_ms: at_ms,
-                    by,
-                    id: None,
-                    is_again: false,
-                    follows,
-                }
-            }
+            let follows =
+                table.jobs().get(namespace, NAMES[NIGHTLY]).map_or(0, |it| it.record().request_count);
+            JobChange::Request { occurrence, scheduled_at_ms: at_ms, by, id: None, is_again: false, follows }
         }
         _ => {
             let schedule = front_end::schedule(rng.pick(&["@daily", "@hourly"]));

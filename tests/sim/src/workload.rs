@@ -30,11 +30,11 @@ pub(crate) const NIGHTLY_LEASES: Range<usize> = NIGHTLY..MARKERS.end;
 /// Which requests a run makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Workload {
-    /// Those of cluster version 0. The regression seeds depend on its exact random draws.
+    /// Those for single leases. The regression seeds depend on its exact random draws.
     Basic,
-    /// Also those of cluster versions 3 and 4.
+    /// Also pools, sets and cooldowns.
     Locks,
-    /// The same in cluster version 11, where most acquires are direct.
+    /// The same, and most acquires are direct.
     Direct,
     /// Those of a job with named occurrences.
     Jobs,
@@ -90,10 +90,6 @@ impl DerefMut for ClientMachine {
     }
 }
 
-/// The newest cluster version of the locks workload. A newer one has other snapshots, and
-/// would change the random draws of its regression seeds.
-pub(crate) const NATIVE_VERSION: u32 = lease::JOBS_SINCE;
-
 /// The namespace of etcd's clients.
 pub(crate) fn etcd_namespace() -> Namespace {
     Namespace::parse("etcd").unwrap_or_else(|error| panic!("{error}"))
@@ -130,24 +126,10 @@ pub(crate) fn pick_leases(rng: &mut Rng) -> Range<usize> {
     [PLAIN, JOB..JOB + 1, SLOTS, SLOTS, 0..POOL][rng.index(5)].clone()
 }
 
-/// Picks the first cluster version of a locks run. The operator upgrades an older cluster later.
-pub(crate) fn pick_version(rng: &mut Rng, workload: Workload) -> u32 {
-    if workload == Workload::Direct {
-        return lease::DIRECT_SINCE;
-    }
-    if rng.one_in(4) { 0 } else { NATIVE_VERSION }
-}
-
-/// Picks the first cluster version of a jobs run. Jobs need version 3. The operator upgrades an
-/// older cluster later.
-pub(crate) fn pick_jobs_version(rng: &mut Rng) -> u32 {
-    let newest = lease::CLUSTER_VERSION_KNOWN;
-    rng.pick(&[lease::LOCKS_SINCE, lease::JOB_RECORDS_SINCE - 1, newest, newest])
-}
-
-/// Picks the first cluster version of a keys run. An older cluster is upgraded later.
-pub(crate) fn pick_keys_version(rng: &mut Rng) -> u32 {
-    if rng.one_in(4) { lease::KEYS_SINCE - 1 } else { lease::KEYS_SINCE }
+/// Picks the first cluster version of a run with locks or jobs. The operator upgrades an older cluster
+/// later.
+pub(crate) fn pick_version(rng: &mut Rng) -> u32 {
+    if rng.one_in(4) { lease::CLUSTER_VERSION_SERVED } else { lease::CLUSTER_VERSION_KNOWN }
 }
 
 /// The index of a name, or 0 if it is not simulated.

@@ -47,7 +47,7 @@ fn postgres_survives_every_kind_of_fault() {
 }
 
 #[test]
-fn both_stores_run_every_request_of_cluster_version_3() {
+fn both_stores_run_every_request_for_locks() {
     use Counter::*;
     for run in [run_locks, run_postgres_locks] {
         check_coverage(run, 40, &[Initialized, Upgraded, SlotGranted, GrantedAll, ValueSet, CooldownStarted]);
@@ -68,21 +68,10 @@ fn both_stores_run_jobs_through_outages() {
 }
 
 #[test]
-fn both_stores_change_job_records_after_an_upgrade() {
+fn both_stores_change_job_records() {
     use Counter::*;
     for run in [run_jobs, run_postgres_jobs] {
-        let upgraded = |seed, trace| {
-            let (mut summary, checked) = run(seed, trace);
-            if summary.counters.get(JobRecordsEnabled) == 0 {
-                summary.counters = Default::default();
-            }
-            (summary, checked)
-        };
-        check_coverage(
-            upgraded,
-            100,
-            &[JobDetailsReported, JobRegistered, JobPaused, JobResumed, JobRequested],
-        );
+        check_coverage(run, 100, &[JobDetailsReported, JobRegistered, JobPaused, JobResumed, JobRequested]);
     }
 }
 

@@ -157,13 +157,15 @@ impl Cluster {
 
     /// Starts a member with the command that `dev-cluster` suggests, and waits until it listens.
     pub fn start_by_hand(&mut self, id: u64) {
-        self.start_by_hand_as(binary(), id);
+        self.start_by_hand_as(binary(), &[], id);
     }
 
-    /// Starts a member manually with the given binary.
-    pub fn start_by_hand_as(&mut self, binary: &str, id: u64) {
+    /// Starts a member manually with the given binary and environment variables.
+    pub fn start_by_hand_as(&mut self, binary: &str, variables: &[(&str, &str)], id: u64) {
         let config = self.folder.join(format!("{id}.toml"));
-        let server = Server::spawn(program(binary).args(["serve", "--dev", "--config"]).arg(config));
+        let server = Server::spawn(
+            program(binary).args(["serve", "--dev", "--config"]).arg(config).envs(variables.iter().copied()),
+        );
         let member = self.members.iter_mut().find(|member| member.id == id).unwrap();
         assert_eq!(server.clients(), member.clients);
         member.pid = server.pid().as_raw();

@@ -17,7 +17,6 @@ async fn dump_of_schema_version_1_is_served() {
     let outcome = decide(&handle, Command::Extend { token, ttl: Ttl::from_millis(3_600_000) }).await;
     assert!(matches!(outcome, Outcome::Extended(_)), "{outcome:?}");
     assert_eq!(handle.peek(|table, _| table.unclaimable()), 1);
-    assert_eq!(handle.peek(|table, _| table.settings().cluster_version), 0, "only an operator upgrades");
     assert!(grant(&handle, claim("new", None)).await > token);
     let rows = "SELECT name, holder, value FROM tenure.leaseholders ORDER BY name";
     wait_for(&admin(&server).await, rows, "in-log|alice|10.0.0.1\nnew|alice|NULL").await;

@@ -5,7 +5,7 @@ use crate::codec::{Reader, Writer};
 use crate::versions::format_for;
 use crate::{
     CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, CredentialId, DecodeError, Entity, GrantNext, Holder,
-    Instance, Namespace, Reason, RevokeWhen, Seq, Token, Unused, Value,
+    Instance, Namespace, Reason, Rename, RevokeWhen, Seq, Token, Unused, Value,
 };
 
 /// The size of the smallest request: an `Initialize` without `not_after`.
@@ -37,6 +37,7 @@ const RECLAIM_NAMESPACE: u8 = 19;
 const RECLAIM_KEYSPACE: u8 = 20;
 const REPORT_ATTEMPT: u8 = 21;
 const CHANGE_JOB: u8 = 22;
+const RENAME: u8 = 23;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -185,6 +186,15 @@ impl Writer<'_> {
                 self.text(namespace.as_str());
                 self.i64(*revision);
             }
+            Command::Rename(rename) => {
+                self.key(&rename.from);
+                self.key(&rename.to);
+                self.u32(rename.spellings.len() as u32);
+                for (old, new) in &rename.spellings {
+                    self.text(old.as_str());
+                    self.text(new.as_str());
+                }
+            }
         }
     }
 
@@ -255,6 +265,7 @@ fn kind_of(command: &Command) -> u8 {
         Command::EndCooldown { .. } => END_COOLDOWN,
         Command::Reclaim(Unused::Namespace { .. }) => RECLAIM_NAMESPACE,
         Command::Reclaim(Unused::Keyspace { .. }) => RECLAIM_KEYSPACE,
+        Command::Rename(_) => RENAME,
     }
 }
 
@@ -262,7 +273,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=CHANGE_JOB).contains(&kind) {
+        if !(CLAIM..=RENAME).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -325,6 +336,7 @@ impl Reader<'_> {
                 namespace: self.text(Namespace::stored)?,
                 revision: self.i64()?,
             }),
+            RENAME => Command::Rename(Box::new(self.rename()?)),
             _ => return self.damaged(),
         })
     }
@@ -348,6 +360,14 @@ impl Reader<'_> {
         let count = self.count(CLAIM_BYTES_MIN)?;
         let claims = (0..count).map(|_| self.claim()).collect::<Result<_, _>>()?;
         ClaimAll::new(claims).map_or_else(|| self.damaged(), Ok)
+    }
+
+    fn rename(&mut self) -> Result<Rename, DecodeError> {
+        let mut rename = Rename { from: self.key()?, to: self.key()?, spellings: Vec::new() };
+        for _ in 0..self.count(2 + 2)? {
+            rename.spellings.push((self.text(Holder::stored)?, self.text(Holder::stored)?));
+        }
+        Ok(rename)
     }
 
     fn set(&mut self) -> Result<Command, DecodeError> {

@@ -123,6 +123,7 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
         "end_cooldown" => Command::EndCooldown { token: args.token()? },
         "pin" => Command::Pin { key: args.lease()?, entity: args.entity()?, why: args.why()? },
         "unpin" => Command::Unpin { key: args.lease()?, entity: args.entity()? },
+        "rename" => rename(args)?,
         "set" => set(args)?,
         "initialize" => Command::Initialize { cluster_version: args.needed("cluster")?.parse()? },
         other => return Err(format!("there is no command {other}").into()),
@@ -148,6 +149,15 @@ fn claim(args: &mut Args<'_>, next_seq: &mut u64) -> Result<Command> {
         return Ok(Command::Claim(first));
     }
     Ok(Command::ClaimAll(ClaimAll::new(claims).ok_or("these keys cannot be claimed together")?))
+}
+
+/// `rename db/old db/new`, and `old=h1 new=h2` for a spelling.
+fn rename(args: &mut Args<'_>) -> Result<Command> {
+    let mut rename = Rename { from: args.lease()?, to: args.lease()?, spellings: Vec::new() };
+    if let Some(old) = args.key("old") {
+        rename.spellings.push((Holder::parse(old)?, Holder::parse(args.needed("new")?)?));
+    }
+    Ok(Command::Rename(Box::new(rename)))
 }
 
 /// `set version=0 ns=db cooldown=5s`, `set version=1 ns=db default=1`, `set version=2 cluster=3`.

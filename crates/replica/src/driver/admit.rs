@@ -218,9 +218,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
     }
     let command = &mut pending.request.command;
     // All waiting commands are checked in one step, so the dry runs of many scans would delay extends.
-    if matches!(command, Command::Txn(txn) if txn.scans())
-        && state.table.settings().cluster_version >= command.since()
-    {
+    if matches!(command, Command::Txn(txn) if txn.scans()) {
         return Check::Passes;
     }
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
@@ -319,21 +317,6 @@ fn grant_mismatch(named: &GrantIdentity, grant: GrantOwner<'_>) -> Option<TokenM
         _ if !grant.is_of(&named.key) => Some(TokenMismatch::OtherLease),
         Some(named) if named != grant.instance => Some(TokenMismatch::OtherInstance),
         _ => None,
-    }
-}
-
-impl<E: Engine> Driver<E> {
-    /// Enforces on a follower that a caller restricted to one holder uses only that holder's
-    /// grants. Then removes the restriction from the request, because the leader may be too old to
-    /// decode it. Needed only until the cluster version supports credentials.
-    pub(super) fn check_holder_locally(&self, pending: &mut PendingCommand) -> Option<Answer> {
-        let state = self.shared.state();
-        let token = pending.request.command.token();
-        let named = pending.expected_grant.as_mut()?;
-        let mismatch = token.and_then(|token| holder_mismatch(&state, named, token));
-        named.holder = None;
-        let grant = || state.table.get(&named.key)?.grant.map(|grant| (grant.holder, grant.token));
-        mismatch.map(|mismatch| Answer::NotYours { mismatch, held: grant(), at: state.reading() })
     }
 }
 

@@ -1,7 +1,8 @@
-//! Sets the cluster version of a new cluster, and keeps newer commands away from older members.
+//! Sets the cluster version of a new cluster, and keeps newer commands away from members of the
+//! previous release.
 
-use lease::batches::{Batch, Command};
-use lease::{DEADLINE_DEFAULT, LATE_CLAIMS_SINCE, Outcome, Seq};
+use lease::batches::Command;
+use lease::{DEADLINE_DEFAULT, Outcome};
 
 use super::Driver;
 use crate::batching::batch::PendingCommand;
@@ -31,20 +32,8 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// Removes the waiters' seqs from the grants in `batch`, unless every member can decode them.
-    pub(super) fn drop_unsupported_seqs(&self, batch: &mut Batch) {
-        for request in &mut batch.requests {
-            if let Command::GrantNext(grant) = &mut request.command
-                && (self.shared.state().table.settings().cluster_version < LATE_CLAIMS_SINCE
-                    || lease::planted!(WaiterSeqDropped))
-            {
-                grant.seq = Seq(0);
-            }
-        }
-    }
-
     /// The refusal of `command` if the applied cluster version does not support it. Such a command
-    /// must not be forwarded: an older leader would reject its whole frame.
+    /// must not be forwarded: a leader of the previous release would reject its whole frame.
     pub(super) fn version_refusal(&self, command: &Command) -> Option<Answer> {
         if command.since() == 0 || lease::planted!(VersionNotChecked) {
             return None;

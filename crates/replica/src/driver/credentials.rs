@@ -8,86 +8,18 @@
 //! * A revocation is the last command of its batch.
 //! * No batch is sealed, and no membership change begins, while that batch is in flight.
 //! * Waiters and commands are checked against the applied table just before a batch is sealed.
-//!
-//! An older leader cannot decode the ids. Below [`SINCE`], a follower therefore asks the leader for
-//! its version before it forwards anything.
-
-use std::pin::Pin;
-use std::task::{Context, Poll};
-use std::time::Duration;
 
 use lease::batches::Command;
-use lease::{Change, CredentialId, Table, Ttl};
+use lease::{Change, CredentialId, Table};
 
 use super::Driver;
 use crate::batching::batch::{PendingCommand, SealedBatch};
-use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::network::ResponseFuture;
-use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::queue::Absence;
 use crate::response::{Answer, send_all};
 use crate::shared::State;
 
-/// Programs that support this cluster version check the credentials of forwarded requests.
-const SINCE: u32 = 4;
-/// How long a version is trusted after its request was sent. A member that lags may not notice that
-/// its leader was upgraded or rolled back, and elected again.
-const VERSION_VALID_FOR: Ttl = Ttl::from_millis(1_000);
-/// A follower asks again before then, so that its commands need not wait for the response.
-const VERSION_REFRESH_AFTER: Ttl = Ttl::from_millis(400);
-const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// What a follower knows about the program that its leader runs.
-#[derive(Default)]
-pub(super) struct LeaderVersion {
-    /// The member and the term that the other fields describe.
-    leader: (u64, u64),
-    /// The request in flight, and when it was sent.
-    request: Option<(ResponseFuture, Mono)>,
-    /// The last response, and when its request was sent.
-    version: Option<(u32, Mono)>,
-}
-
-impl LeaderVersion {
-    /// Returns whether a response has arrived. A failure does not wake the driver, so that a dead
-    /// leader causes no busy loop.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some((request, asked_at)) = &mut self.request else { return false };
-        let (Poll::Ready(response), asked_at) = (Pin::new(request).poll(cx), *asked_at) else { return false };
-        self.request = None;
-        let Ok(Ok(PeerResponse::Version(version))) = response.map(|bytes| decode_response(&bytes)) else {
-            return false;
-        };
-        self.version = Some((version, asked_at));
-        true
-    }
-}
-
 impl<E: Engine> Driver<E> {
-    /// Whether requests to `leader` may carry credentials. `None` means that nothing may be sent
-    /// yet. The driver is woken when the version arrives.
-    pub(super) fn leader_checks_credentials(&mut self, leader: u64, now: Mono) -> Option<bool> {
-        let state = self.shared.state();
-        let settings = state.table.settings();
-        if settings.cluster_version >= SINCE || settings.credentials.is_empty() {
-            return Some(settings.cluster_version >= SINCE);
-        }
-        drop(state);
-        let known = &mut self.leader_version;
-        if known.leader != (leader, self.leadership.term) {
-            *known = LeaderVersion { leader: (leader, self.leadership.term), ..LeaderVersion::default() };
-        }
-        let age = known.version.map(|(_, asked_at)| now.since(asked_at));
-        let is_fresh = age.is_some_and(|age| age < VERSION_VALID_FOR);
-        if age.is_none_or(|age| age >= VERSION_REFRESH_AFTER) && known.request.is_none() {
-            let request = encode_request(&PeerRequest::Version);
-            known.request = Some((self.engine.ask(leader, request, VERSION_TIMEOUT), now));
-        }
-        // An outdated "yes" can only make a frame fail. An outdated "no" would skip the check.
-        known.version.map(|(version, _)| version >= SINCE).filter(|checks| *checks || is_fresh)
-    }
-
     /// Whether this leader's applied table has every revocation that it has proposed or inherited.
     pub(super) fn knows_all_revocations(&self) -> bool {
         self.role.is_active_leader() && !self.proposed.has_revocation()

@@ -15,7 +15,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::{BATCH_COMMANDS_MAX, CREDENTIALS_SINCE, Ttl};
+use lease::{BATCH_COMMANDS_MAX, Ttl};
 
 use super::barriers::{BarrierWaiter, IndexFuture};
 use super::role::Role;
@@ -190,17 +190,12 @@ impl<E: Engine> Driver<E> {
             return;
         }
         self.reject_forwarded();
-        let checks_holder = self.shared.state().table.settings().cluster_version < CREDENTIALS_SINCE;
         let mut unchecked = std::mem::take(&mut self.unchecked);
-        for mut pending in unchecked.drain(..) {
+        for pending in unchecked.drain(..) {
             debug_assert!(pending.is_own(), "forwarded commands were already rejected");
             // This member may lag behind an upgrade, so only a barrier can confirm the refusal.
             if self.version_refusal(&pending.request.command).is_some() {
                 self.barriers.push(BarrierWaiter::Refusal(pending));
-                continue;
-            }
-            if checks_holder && let Some(refusal) = self.check_holder_locally(&mut pending) {
-                self.answer(pending.origin, refusal);
                 continue;
             }
             self.enqueue(pending, now);
@@ -211,7 +206,6 @@ impl<E: Engine> Driver<E> {
         if self.shared.is_silent(leader) || self.batcher.len() == 0 {
             return;
         }
-        let Some(checks_credentials) = self.leader_checks_credentials(leader, now) else { return };
         for lane in LANES {
             while self.batcher.len_of(lane) > 0
                 && self.forwarding.has_room(lane, leader, &self.shared.timing)
@@ -220,19 +214,12 @@ impl<E: Engine> Driver<E> {
                 let pending = self.batcher.take_frame(lane, now);
                 let left = self.batcher.len_of(lane);
                 self.forwarding.delay_mut(lane).record_batch(now, pending.len(), left);
-                self.send(leader, lane, pending, checks_credentials, now);
+                self.send(leader, lane, pending, now);
             }
         }
     }
 
-    fn send(
-        &mut self,
-        leader: u64,
-        lane: Lane,
-        mut pending: Vec<PendingCommand>,
-        checks_credentials: bool,
-        now: Mono,
-    ) {
+    fn send(&mut self, leader: u64, lane: Lane, mut pending: Vec<PendingCommand>, now: Mono) {
         // The applied time is this member's latest knowledge of the leader's clock.
         let lease_now = self.shared.state().table.now();
         let mut timeout = Ttl::ZERO;
@@ -243,12 +230,11 @@ impl<E: Engine> Driver<E> {
             pending.request.not_after = Some(lease_now.after(CLAMP).after(deadline));
             let margin = RESPONSE_MARGIN.min(Ttl::from_nanos(deadline.as_nanos() / 4));
             let deadline = Ttl::from_nanos(deadline.as_nanos() - margin.as_nanos());
-            let credential = pending.credential.filter(|_| checks_credentials);
             put_forwarded(
                 &pending.request,
                 pending.expected_grant.as_ref(),
                 pending.transfer_policy,
-                credential,
+                pending.credential,
                 deadline,
                 &mut frame,
             );

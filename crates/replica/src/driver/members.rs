@@ -109,13 +109,7 @@ impl<E: Engine> Driver<E> {
                     (pending.reply)(Err(MemberChangeError::NoLeader));
                     continue;
                 }
-                Role::Follower(leader) => match self.leader_checks_credentials(leader, now) {
-                    Some(checks) => self.ask_change(leader, &pending, checks, now),
-                    None => {
-                        self.changes.postpone(pending, now);
-                        continue;
-                    }
-                },
+                Role::Follower(leader) => self.ask_change(leader, &pending, now),
                 Role::Leaderless => {
                     self.changes.waiting.push(pending);
                     continue;
@@ -127,16 +121,9 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    fn ask_change(
-        &self,
-        leader: u64,
-        pending: &PendingChange,
-        checks_credentials: bool,
-        now: Mono,
-    ) -> ChangeFuture {
+    fn ask_change(&self, leader: u64, pending: &PendingChange, now: Mono) -> ChangeFuture {
         let deadline = pending.due.since(now);
-        let credential = pending.credential.filter(|_| checks_credentials);
-        let ask = PeerRequest::Members(pending.change.clone(), credential, deadline);
+        let ask = PeerRequest::Members(pending.change.clone(), pending.credential, deadline);
         let response =
             self.engine.ask(leader, encode_request(&ask), Duration::from_nanos(deadline.as_nanos()));
         Box::pin(async move {

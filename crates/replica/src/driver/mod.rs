@@ -72,7 +72,6 @@ use lease::{BATCH_COMMANDS_MAX, DEADLINE_DEFAULT, Outcome, Refusal, Ttl};
 use openraft_rt::AsyncRuntime;
 
 use barriers::{BarrierWaiter, Barriers};
-use credentials::LeaderVersion;
 use forward::Forwarding;
 use handover::Handovers;
 use members::Changes;
@@ -149,8 +148,6 @@ pub(crate) struct Driver<E: Engine> {
     handovers: Handovers,
     /// All unanswered membership changes.
     changes: Changes,
-    /// Used only by a follower in a cluster that may have older members.
-    leader_version: LeaderVersion,
 
     /// No automatic leadership transfer is attempted before this time, even in a later term.
     transfer_not_before: Mono,
@@ -202,7 +199,6 @@ impl<E: Engine> Driver<E> {
             waiters: Waiters::new(me),
             handovers: Handovers::default(),
             changes: Changes::default(),
-            leader_version: LeaderVersion::default(),
             scan: TimeoutScan::default(),
             transfer_not_before: Mono(0),
             stop_by: None,

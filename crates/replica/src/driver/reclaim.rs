@@ -5,7 +5,7 @@
 //! still in a cluster without leases.
 
 use lease::batches::Command;
-use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, RECLAIM_SINCE, Ttl, Unused};
+use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl, Unused};
 
 use crate::clock::Mono;
 use crate::request::Proposal;
@@ -43,10 +43,7 @@ impl Reclaimer {
             self.last_batch = busy_since;
             return Some(Proposal::new(Command::Reclaim(unused), DEADLINE_DEFAULT, Box::new(drop)));
         }
-        let state = shared.state();
-        if state.table.settings().cluster_version >= RECLAIM_SINCE {
-            self.candidates = state.table.reclaim_candidates().into_iter();
-        }
+        self.candidates = shared.state().table.reclaim_candidates().into_iter();
         if let count @ 1.. = self.candidates.len() {
             tracing::info!(
                 count,

@@ -173,7 +173,9 @@ impl<E: Engine> Driver<E> {
         let revokes = self.enforce_revocations(&mut sealed);
         let ending = sealed.batch.requests.iter().filter_map(|request| may_end(&request.command)).collect();
         self.shorten_new_grants(&mut sealed, &ending);
-        self.drop_unsupported_seqs(&mut sealed.batch);
+        lease::planted!(WaiterSeqDropped => for request in &mut sealed.batch.requests {
+            if let Command::GrantNext(grant) = &mut request.command { grant.seq = lease::Seq(0) }
+        });
         let SealedBatch { batch, pending, later } = sealed;
         self.proposed.delay.record_batch(sealed_at, pending.len(), self.batcher.len());
         self.unchecked.extend(later);

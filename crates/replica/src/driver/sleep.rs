@@ -105,7 +105,6 @@ impl<E: Engine> Driver<E> {
         let forwarded = self.forwarding.poll(cx);
         let syncs = self.waiters.poll(cx) | self.handovers.poll(cx);
         let changes = self.changes.poll(cx);
-        let version = self.leader_version.poll(cx);
-        self.barriers.poll(cx) || batches || forwarded || syncs || changes || version
+        self.barriers.poll(cx) || batches || forwarded || syncs || changes
     }
 }

@@ -27,6 +27,13 @@ use crate::peer::peer_messages::{
 };
 use crate::request::{Proposal, Read};
 
+fn initialized_table() -> Table {
+    let mut table = Table::new(0);
+    let initialize = Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN };
+    table.apply_batch(0, &Batch::new(0, lease::Time::ZERO, 0, vec![Request::new(None, initialize)]));
+    table
+}
+
 /// An engine that records requests and never responds.
 #[derive(Default)]
 struct SilentEngine {
@@ -136,7 +143,7 @@ fn claim() -> Claim {
 fn expired_absent_waiter_does_not_spin_the_driver() {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
     let shared =
-        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
+        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, initialized_table(), Window::default()));
     let me = MemberIdentity { member: 1, incarnation: 1 };
     let mut driver = Driver::new(Arc::clone(&shared), SilentEngine::default(), me, SnapshotTrigger::never());
     let mut step_at = |at: Mono| {
@@ -166,7 +173,7 @@ fn expired_absent_waiter_does_not_spin_the_driver() {
 fn idle_follower_registers_again_before_its_next_acquire() {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
     let shared =
-        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
+        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, initialized_table(), Window::default()));
     let leadership = Leadership { term: 1, leader: Some(2), ..Leadership::default() };
     let engine = SilentEngine { leadership, ends_acquires: true, ..SilentEngine::default() };
     let asked = Arc::clone(&engine.asked);
@@ -238,7 +245,7 @@ impl Flood {
 #[test]
 fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
-    let shared = Arc::new(Shared::new(clock, Table::new(0), Window::default()));
+    let shared = Arc::new(Shared::new(clock, initialized_table(), Window::default()));
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = SilentEngine { leadership, ..SilentEngine::default() };
     let me = MemberIdentity { member: 1, incarnation: 1 };
@@ -265,7 +272,7 @@ fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
 #[test]
 fn resent_extends_let_the_engine_look_for_a_new_leader() {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
-    let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, Table::new(0), Window::default()));
+    let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, initialized_table(), Window::default()));
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = SilentEngine { leadership, refuses_extends: true, ..SilentEngine::default() };
     let asked = Arc::clone(&engine.asked);
@@ -288,7 +295,7 @@ fn resent_extends_let_the_engine_look_for_a_new_leader() {
 fn overload_rejects_reads_then_claims_but_not_extends() {
     const ROOM: usize = 100;
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
-    let shared = Shared::new(clock, Table::new(0), Window::default()).with_capacity(ROOM);
+    let shared = Shared::new(clock, initialized_table(), Window::default()).with_capacity(ROOM);
     let shared = Arc::new(shared);
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = SilentEngine { leadership, ..SilentEngine::default() };
@@ -364,7 +371,7 @@ fn snapshots_of_members_are_staggered() {
 fn resent_extend_times_out_as_unknown() {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
     let shared =
-        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
+        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, initialized_table(), Window::default()));
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = SilentEngine { leadership, ..SilentEngine::default() };
     let me = MemberIdentity { member: 1, incarnation: 1 };
@@ -401,7 +408,7 @@ fn far_follower_sends_more_claims_at_a_time() {
 /// How many of six full frames of claims go to a leader that never responds. The others are shed.
 fn frames_of_claims_sent(round_trip: Duration) -> usize {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
-    let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, Table::new(0), Window::default()));
+    let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, initialized_table(), Window::default()));
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = SilentEngine { leadership, ..SilentEngine::default() };
     let me = MemberIdentity { member: 1, incarnation: 1 };

@@ -298,15 +298,8 @@ impl<E: Engine> Driver<E> {
         }
         drop(state);
         while !is_idle && self.waiters.not_before <= now {
-            let Some(checks_credentials) = self.leader_checks_credentials(leader, now) else {
-                self.waiters.not_before = now.after(PAUSE);
-                return;
-            };
             let request = self.waiters.sync.next_request(&mut self.shared.state().queue);
-            let Some(mut request) = request else { return };
-            if !checks_credentials {
-                request.drop_credentials();
-            }
+            let Some(request) = request else { return };
             let registration = self.waiters.sync.registration();
             let announced = request.changes.iter().filter_map(joins).collect();
             let future = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), TIMEOUT);

@@ -2,7 +2,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use lease::batches::{Batch, Command, Request};
 use lease::keys::{Branch, Operation, PutLease, Txn};
-use lease::{KEY_HISTORY_BYTES_MAX, KEYS_SINCE, Recovery, Time};
+use lease::{CLUSTER_VERSION_KNOWN, KEY_HISTORY_BYTES_MAX, Recovery, Time};
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn namespace() -> Namespace {
 impl Rig {
     fn new() -> Rig {
         let mut rig = Rig { table: Table::new(0), watches: KeyWatches::default(), woken: Arc::default() };
-        rig.apply(Command::Initialize { cluster_version: KEYS_SINCE });
+        rig.apply(Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN });
         rig
     }
 

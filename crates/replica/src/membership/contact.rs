@@ -34,8 +34,8 @@ const TOGETHER_ROUNDS: u32 = 4;
 /// A voter cannot reach this member if it responds but has sent no probe for this many rounds. This
 /// is lower than `SILENT_ROUNDS`, because the responses show that the voter is not merely slow.
 const UNPROBED_ROUNDS: u32 = 4;
-/// After probes in this many consecutive rounds, a voter is expected to probe in every round. Older
-/// versions send no probes.
+/// After probes in this many consecutive rounds, a voter is expected to probe in every round. A
+/// member that has just started or joined may not know the voters yet.
 const REGULAR_ROUNDS: u32 = 5;
 
 /// The observations of one round.
@@ -45,7 +45,7 @@ pub(crate) struct Round {
     pub(crate) answered: BTreeSet<u64>,
     /// The members that sent a probe.
     pub(crate) probed: BTreeSet<u64>,
-    /// The members that opened a new connection, possibly after a change of version.
+    /// The members that opened a new connection, possibly after a restart.
     pub(crate) connected: BTreeSet<u64>,
 }
 
@@ -203,10 +203,10 @@ mod tests {
     }
 
     #[test]
-    fn older_versions_need_not_probe() {
+    fn new_voter_need_not_probe() {
         let mut contacts = Contacts::default();
         assert_eq!(rounds(&mut contacts, 100, &ALL, &[]), Contact::default());
-        // The same holds after a downgrade, which opens a new connection.
+        // The same holds after a restart, which opens a new connection.
         let mut contacts = in_touch();
         let back = Round { answered: ALL.into(), probed: BTreeSet::new(), connected: ALL.into() };
         contacts.take(1, &BTreeSet::from([1, 2, 3]), &back);

@@ -76,7 +76,7 @@ pub enum MemberChange {
         /// Where the others reach it.
         address: String,
     },
-    /// Adds an observer that will replace a voter, and may have its address. Needs cluster version 10.
+    /// Adds an observer that will replace a voter, and may have its address.
     AddSuccessor {
         /// An id that was never used.
         id: u64,

@@ -121,17 +121,6 @@ pub(crate) struct SyncRequest {
     pub(crate) changes: Vec<WaiterChange>,
 }
 
-impl SyncRequest {
-    /// Prepares the request for a leader that cannot decode credentials.
-    pub(crate) fn drop_credentials(&mut self) {
-        for change in &mut self.changes {
-            if let WaiterChange::Joins { credential, .. } = change {
-                *credential = None;
-            }
-        }
-    }
-}
-
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum WaiterChange {
     /// A new acquire, with its ticket from an earlier leader if it has one.
@@ -417,8 +406,7 @@ fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {
     })
 }
 
-/// An earlier field says whether a credential follows, so that a message without one is the same as
-/// in older versions.
+/// An earlier field says whether a credential follows.
 fn put_credential(credential: Option<CredentialId>, to: &mut Vec<u8>) {
     if let Some(credential) = credential {
         put_u64(credential.0, to);

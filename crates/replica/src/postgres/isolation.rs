@@ -7,7 +7,7 @@
 //!
 //! This module reads no clock and runs no statement. It counts the rounds of `probe`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::database::Registration;
@@ -35,8 +35,6 @@ pub(super) struct Isolation {
     request_round: u64,
     /// Since when this isolated leader has seen each server as eligible.
     eligible_since: BTreeMap<u64, Mono>,
-    /// The servers of earlier releases. They may be isolated without saying so.
-    pub(super) outdated: BTreeSet<u64>,
 }
 
 impl Isolation {
@@ -74,7 +72,7 @@ impl Isolation {
             return None;
         }
         for Registration { server, seen_ago } in others {
-            if server.drains || self.outdated.contains(&server.id) {
+            if server.drains {
                 continue;
             }
             let since = before.get(&server.id).copied().unwrap_or(now);

@@ -113,10 +113,6 @@ fn update_isolation(
     let has_contact = std::mem::take(&mut control.has_peer_frame) || reaches_leader || members.len() == 1;
     control.isolation.end_round(has_contact, has_request);
     control.misses_peers = control.isolation.lacks_peers() || detector.unanswered >= LIVE_ROUNDS;
-    let outdated =
-        responses.iter().filter(|(_, status)| status.cluster_version < lease::CLUSTER_VERSION_KNOWN);
-    control.isolation.outdated.extend(outdated.map(|(id, _)| *id));
-    control.isolation.outdated.retain(|id| members.contains(id));
 }
 
 /// The history of the rounds. It counts rounds instead of time, so a pause of this server is

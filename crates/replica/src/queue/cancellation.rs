@@ -24,16 +24,12 @@ impl Queue {
         self.note(AcquireChange::GivenUp(id));
         let acquire = self.acquires.get_mut(&id)?;
         acquire.given_up = true;
-        let is_held_back = acquire.is_held_back;
         match self.waiter_mut(id) {
             Some(waiter) if waiter.has_offer => {
                 waiter.presence = Presence::GivenUp(id);
                 None
             }
             Some(_) => self.take(id).map(|reply| (reply, Answer::NotGranted { at })),
-            None if is_held_back => {
-                self.take(id).map(|reply| (reply, Answer::NotBegun(Unavailable::NoLeader)))
-            }
             None => {
                 // A serving leader never calls `end_given_up`, so drop answered ids here. The
                 // threshold keeps the amortized cost constant.

@@ -1,10 +1,10 @@
 //! Admits the acquires of pools. Unlike other acquires, they never begin with a claim: every slot
 //! is chosen by the queue, even if it is free.
 
-use lease::{LOCKS_SINCE, Refusal, Table};
+use lease::{Refusal, Table};
 
 use super::grants::unconfirmed;
-use super::{AcquireChange, DueAnswer, Queue};
+use super::{DueAnswer, Queue};
 use crate::request::PoolRequest;
 use crate::response::{Answer, Reading};
 
@@ -15,8 +15,7 @@ impl Queue {
     }
 
     /// Admits the pool acquire `id`. The leader of `term` queues it, or answers it with the slot
-    /// that it already has. Another member schedules it to be sent to the leader. Repeated calls
-    /// are harmless.
+    /// that it already has. Repeated calls are harmless.
     ///
     /// # Errors
     /// The refusal according to `table`, which may be out of date. The acquire stays unanswered.
@@ -28,14 +27,9 @@ impl Queue {
         at: Reading,
     ) -> Result<Option<DueAnswer>, Refusal> {
         let leads = self.leads();
-        let Some(acquire) = self.acquires.get_mut(&id) else { return Ok(None) };
+        let Some(acquire) = self.acquires.get(&id) else { return Ok(None) };
         let Some(pool) = acquire.pool else { return Ok(None) };
-        table.settings().require(LOCKS_SINCE)?;
-        let was_held_back = std::mem::take(&mut acquire.is_held_back);
         if !leads {
-            if was_held_back {
-                self.note(AcquireChange::Added(id));
-            }
             return Ok(None);
         }
         let claim = &acquire.claim;

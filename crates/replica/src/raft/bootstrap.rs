@@ -116,18 +116,13 @@ async fn form<W: World>(
     Ok(())
 }
 
-/// The cluster version of the new cluster: the highest that all voters support, or 0 if one of them
-/// cannot decode `Initialize`. Waits for their responses, because the cluster cannot form without
-/// them anyway.
+/// The cluster version of the new cluster: the highest that all voters support. Waits for their
+/// responses, because the cluster cannot form without them anyway.
 async fn first_version<W: World>(raft: &Raft<W>, others: &BTreeMap<u64, Peer>) -> u32 {
     let mut wanted = W::first_cluster_version();
-    if wanted == 0 {
-        return 0;
-    }
     for (id, peer) in others {
         for round in 0_u32.. {
             match request_version(raft, *id, &peer.address).await {
-                Some(known) if known < lease::LOCKS_SINCE => return 0,
                 Some(known) => {
                     wanted = wanted.min(known);
                     break;

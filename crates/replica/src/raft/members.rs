@@ -138,8 +138,7 @@ impl<W: World> Raft<W> {
                 None => {
                     return Err(MemberChangeError::Refused(format!(
                         "member {} at {} does not answer the leader's bootstrap check: make sure that \
-                         it is running, is reachable there, and has the leader's version or a newer \
-                         one",
+                         it is running, and is reachable there",
                         member.id, member.address
                     )));
                 }
@@ -182,9 +181,6 @@ impl<W: World> Raft<W> {
     /// operator may stop the member next.
     async fn drain(&self, id: u64, on: bool) -> Result<(), MemberChangeError> {
         if self.peer(id).is_none_or(|peer| peer.drains != on) {
-            if on {
-                self.check_all_know_draining().await?;
-            }
             self.set(id, |peer| peer.drains = on).await?;
         }
         if !on || self.leader_here() != Some(id) {
@@ -198,24 +194,6 @@ impl<W: World> Raft<W> {
              {timeout:.0?}. It keeps trying. Check with `tenure members list` that another voter \
              is reachable and caught up, and wait until that voter leads before you stop member {id}"
         )))
-    }
-
-    /// Checks that all members support draining, because an older version could not decode the
-    /// entry. The bootstrap stage request serves as the test: it was introduced together with
-    /// draining.
-    async fn check_all_know_draining(&self) -> Result<(), MemberChangeError> {
-        let me = self.leader_here();
-        for member in self.members().0.into_values().filter(|member| Some(member.id) != me) {
-            if request_stage(self, member.id, &member.address).await.is_none() {
-                return Err(MemberChangeError::Refused(format!(
-                    "member {} did not confirm that it supports draining: it is down, or runs an \
-                     older version that would crash. Nothing was changed: start it, or upgrade it, \
-                     then retry",
-                    member.id
-                )));
-            }
-        }
-        Ok(())
     }
 
     /// Checks that all members support a cluster version. An older member could not decode its

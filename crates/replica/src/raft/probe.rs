@@ -21,8 +21,7 @@ use crate::membership::contact::{Contacts, PROBE_TIMEOUT};
 use crate::peer::peer_messages::{PeerRequest, encode_request};
 use crate::timing::{Quorum, RoundMerger};
 
-/// An observer is probed in one of this many rounds. After regular probes, an observer of an older
-/// version would take their end for a partition.
+/// An observer is probed in one of this many rounds.
 const OBSERVER_ROUNDS: u64 = 5;
 /// The only member checks for new members after this time and a round.
 const ALONE: Duration = Duration::from_millis(900);
@@ -75,7 +74,7 @@ impl<W: World> Raft<W> {
     /// Resolves to the member and its round trip, if it responds.
     fn probe(&self, id: u64, address: &str) -> impl Future<Output = Option<(u64, Duration)>> + use<W> {
         let (clock, sent) = (Arc::clone(&self.shared.clock), self.shared.clock.now());
-        // All versions answer this request at once, without their driver and without side effects.
+        // A member answers this request at once, without its driver and without side effects.
         let answer = self.ask_at(id, address, encode_request(&PeerRequest::Version), PROBE_TIMEOUT);
         async move { answer.await.is_ok().then(|| (id, duration(clock.now().since(sent)))) }
     }

@@ -1,6 +1,6 @@
 use lease::batches::{Batch, Request};
 use lease::keys::{Branch, LeaseRef, Operation, PutLease, Txn, lease_name, marked_instance};
-use lease::{Claim, Holder, KEYS_SINCE, Seq, Time, Ttl};
+use lease::{CLUSTER_VERSION_KNOWN, Claim, Holder, Seq, Time, Ttl};
 
 use super::*;
 
@@ -28,7 +28,7 @@ fn put(key: u8, lease: PutLease) -> Command {
 fn receipt_has_the_revision_of_its_own_place_in_a_batch() {
     let [first, second] = [1, 2].map(Token::from_u64);
     let commands = [
-        (Command::Initialize { cluster_version: KEYS_SINCE }, None),
+        (Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN }, None),
         (claim(1, 1), Some(1)),
         (put(b'a', PutLease::Grant(LeaseRef { id: 1, token: first })), None),
         (claim(2, 1), Some(2)),

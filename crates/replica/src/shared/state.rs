@@ -39,8 +39,8 @@ pub(crate) struct State {
     pub(crate) led: Option<u64>,
     /// How often this member has learned that the log lost committed entries. Always 0 with Raft.
     pub(crate) rewinds: u64,
-    /// The cluster version to start with, if this process helped to create the cluster; otherwise
-    /// 0.
+    /// The cluster version of a new cluster. It is the oldest one, unless this process helped to create
+    /// the cluster, and so knows what the others support.
     pub(crate) first_version: u32,
 }
 

@@ -127,9 +127,7 @@ impl Shared {
             reply(Answer::NotBegun(why));
             return WaitId(id);
         }
-        let is_direct = options.is_direct
-            && claim.ttl <= lease::DIRECT_TTL_MAX
-            && state.table.settings().cluster_version >= lease::DIRECT_SINCE;
+        let is_direct = options.is_direct && claim.ttl <= lease::DIRECT_TTL_MAX;
         state.queue.add(id, claim, options.pool, None, None, reply);
         state.queue.set_direct(id, is_direct);
         state.queue.set_credential(id, credential);

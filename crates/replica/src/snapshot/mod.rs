@@ -56,7 +56,7 @@ use crate::shared::State;
 const MAGIC: &[u8; 8] = b"TENUSNAP";
 /// The newest supported format version.
 const VERSION: u16 = 2;
-/// The version written if no member was ever removed, so that older programs can read it.
+/// The version of a snapshot without a list of removed members.
 const VERSION_WITHOUT_REMOVALS: u16 = 1;
 /// The offset of the last entry's id in the header.
 const LAST_ENTRY_AT: u64 = 40;

@@ -33,7 +33,7 @@ type Version = [u16; 3];
 pub struct ClientVersion {
     /// `command`, `go`, `java`, `node`, `python`, `rust` or `other`.
     pub language: String,
-    /// Absent for `other`, and for the released clients in Go, Java and Node.js up to 0.1.4.
+    /// Absent for `other`, and for a client that does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Whether it is older than the member.

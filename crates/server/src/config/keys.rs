@@ -137,6 +137,9 @@ keys! {
          start. Default: the id that is stored there.";
     "member" = Varies(r#"1"#): "The id of the member that the data folder must belong to, from 1. Default: the id in the data \
          folder, or 1 for a new folder.";
+    "upgrade.postpone" = Fixed(r#"false"#): "If true on any member, the cluster does not finish an upgrade by itself, so that you can still \
+         roll back. `tenure members upgrade` finishes it. Default false: the cluster version rises once all \
+         members have run the new release for five minutes.";
     "log.level" = Fixed(r#""info""#): "The log level: error, warn, info, debug or trace. Reloaded on SIGHUP. Default info.";
     "log.format" = Fixed(r#""text""#): "The log format: text, or json (one object per line). Default text.";
     "limits.connections" = Varies(r#"100000"#): "The maximum number of client connections, 1 to 1000000. The member accepts no more than its hard \

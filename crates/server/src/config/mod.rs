@@ -102,6 +102,10 @@ pub struct Config {
     pub tls_resumption: bool,
     /// How long after a full handshake its session can be resumed.
     pub ticket_lifetime: Duration,
+    /// Whether this member keeps the cluster from finishing an upgrade by itself.
+    pub postpones_upgrade: bool,
+    /// How long all members must have run before this one, as the leader, finishes an upgrade.
+    pub upgrade_after: Duration,
     /// Predecessors of this cluster. Client certificates that name one of them are accepted.
     pub former_clusters: BTreeSet<u128>,
     /// Clients and members may connect from other machines without TLS.
@@ -355,6 +359,8 @@ impl Config {
             managed,
             cluster_name: ClusterName::parse(raws, managed.is_some()),
             tls_resumption: raws.get("tls.resumption", value::yes_or_no).unwrap_or(true),
+            postpones_upgrade: raws.get("upgrade.postpone", value::yes_or_no).unwrap_or(false),
+            upgrade_after: Duration::from_mins(5),
             ticket_lifetime: raws
                 .get("tls.ticket_lifetime", value::duration)
                 .unwrap_or(Duration::from_hours(24)),

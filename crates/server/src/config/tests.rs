@@ -113,6 +113,8 @@ fn every_setting_can_be_set_in_the_file() {
             ca: Some(folder.0.path().join("ca.crt")),
         }),
         tls_resumption: true,
+        postpones_upgrade: false,
+        upgrade_after: Duration::from_mins(5),
         managed: None,
         cluster_name: None,
         ticket_lifetime: Duration::from_hours(24),

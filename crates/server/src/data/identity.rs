@@ -16,7 +16,7 @@ pub(super) const FILE: &str = "identity.toml";
 pub(super) const TEMP_FILE: &str = "identity.toml.tmp";
 /// The newest supported format. It adds the field `joined`.
 const FORMAT: i64 = 2;
-/// The format for members that did not join, which older programs can read too.
+/// The format for members that did not join.
 const FORMAT_NOT_JOINED: i64 = 1;
 /// The comment at the top of the file. It is part of the stored format.
 const HEADER: &str = "# Who this member is: made by tenure. Do not edit it, copy it to another member, or put an older one back.\n";
@@ -45,7 +45,6 @@ struct IdentityFile {
     begun: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     joined: bool,
-    /// Older programs do not know this field, so they refuse the folder too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     lost: bool,
 }

@@ -230,7 +230,7 @@ impl CredentialCache {
 }
 
 fn principal(id: CredentialId, credential: &Credential) -> Principal {
-    // Earlier versions stored names without normalizing them.
+    // The migration leaves the names in credentials as they are stored.
     let name = composed(credential.principal.as_str());
     let named = credential.lease.iter().chain(&credential.leases);
     let named: Vec<_> = named.map(|lease| composed(lease.as_str()).into_owned()).collect();

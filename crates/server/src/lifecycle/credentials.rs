@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{CREDENTIAL_HISTORY_SINCE, Credential, CredentialId, DEADLINE_DEFAULT};
+use lease::{Credential, DEADLINE_DEFAULT};
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
@@ -17,8 +17,7 @@ use crate::service::{CallResult, CredentialChange, Service};
 
 /// The initial delay between attempts to install the first token.
 const TRY_EVERY: Duration = Duration::from_millis(20);
-/// The longest delay after a rejected attempt. An attempt queries every member, and a member of an
-/// older version responds by closing the connection.
+/// The longest delay after a rejected attempt.
 const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 
 /// Spawns the task that refreshes the cache and, if `first` is given, the task that installs that
@@ -30,7 +29,7 @@ pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<Fir
         let credential = Credential { created_ms, ..first.credential(cluster) };
         let wanted = CredentialChange::First(first.id, Box::new(credential));
         protocols.service.set_pending_first_token(Some(wanted.clone()));
-        runtime.spawn(install_first_token(Arc::clone(&protocols.service), first.id, wanted));
+        runtime.spawn(install_first_token(Arc::clone(&protocols.service), wanted));
     }
     runtime.spawn(refresh(protocols.clone()));
 }
@@ -51,25 +50,11 @@ async fn refresh(protocols: RouterState) {
     }
 }
 
-async fn install_first_token(service: Arc<Service>, id: CredentialId, wanted: CredentialChange) {
-    apply(&service, &wanted).await;
-    // An older cluster can record the token only after its upgrade.
-    while service.cluster_version() < CREDENTIAL_HISTORY_SINCE {
-        if service.is_stopping() {
-            return;
-        }
-        crate::os::upkeep::due().await;
-    }
-    if !service.has_recorded_first_token(id) {
-        apply(&service, &wanted).await;
-    }
-}
-
 /// Proposes the change until the settings need no more of it, or the member stops.
-async fn apply(service: &Service, wanted: &CredentialChange) {
+async fn install_first_token(service: Arc<Service>, wanted: CredentialChange) {
     let mut pause = TRY_EVERY;
     loop {
-        match propose(service, wanted.clone()).await {
+        match propose(&service, wanted.clone()).await {
             Some(CallResult::Tokens(_)) => {
                 service.refresh_credentials();
                 service.set_pending_first_token(None);

@@ -19,7 +19,7 @@ use crate::store::replica_thread::EXIT_BROKEN;
 /// The only output on stdout is `listening on ADDRESS:PORT`, once clients can connect.
 ///
 /// # Errors
-/// The server could not start.
+/// The server could not start, or cannot migrate its data beside another member.
 pub fn serve(config: Config) -> Result<(), ServeError> {
     serve_with(config, &|| ())
 }
@@ -27,7 +27,7 @@ pub fn serve(config: Config) -> Result<(), ServeError> {
 /// Like [`serve`], and calls `on_listening` once clients can connect.
 ///
 /// # Errors
-/// The server could not start.
+/// The server could not start, or cannot migrate its data beside another member.
 pub fn serve_with(config: Config, on_listening: &dyn Fn()) -> Result<(), ServeError> {
     let set_level = log::start(config.log_level, config.log_format);
     exit_on_replica_panic();
@@ -50,7 +50,7 @@ pub fn serve_with(config: Config, on_listening: &dyn Fn()) -> Result<(), ServeEr
     let monitor = server.monitor();
     runtime.spawn(async move { watchdog.reset_watchdog(|| monitor.ping_driver()).await });
     runtime.spawn(Greeting::of(&config, server.address()).when_ready(server.service()));
-    runtime.block_on(until_stop(&mut stop, hangup, config, set_level, &server));
+    let result = runtime.block_on(until_stop(&mut stop, hangup, config, set_level, &server));
     notifier.send("STOPPING=1");
     runtime.spawn(async move {
         let name = stop.next().await;
@@ -58,7 +58,7 @@ pub fn serve_with(config: Config, on_listening: &dyn Fn()) -> Result<(), ServeEr
         std::process::exit(EXIT_BROKEN);
     });
     server.stop();
-    Ok(())
+    result
 }
 
 /// Exits on a panic in the replica or log thread. After an invariant is violated, continuing is
@@ -103,7 +103,8 @@ async fn until_stop(
     mut config: Config,
     set_level: SetLevel,
     server: &Server,
-) {
+) -> Result<(), ServeError> {
+    let service = server.service();
     loop {
         tokio::select! {
             Some(()) = hangup.recv() => {
@@ -111,7 +112,11 @@ async fn until_stop(
                 server.reread_certificates();
                 server.reopen_audit();
             }
-            name = stop.next() => return tracing::info!(signal = name, "asked to stop"),
+            name = stop.next() => {
+                tracing::info!(signal = name, "asked to stop");
+                return Ok(());
+            }
+            error = service.migration.refusal() => return Err(error),
         }
     }
 }

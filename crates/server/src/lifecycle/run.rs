@@ -33,7 +33,7 @@ use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
 use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
-use crate::service::{InvitationService, KeyExchange, Monitor, Service};
+use crate::service::{InvitationService, KeyExchange, Monitor, Service, UpgradePolicy};
 use crate::setup::init::endpoint_of;
 use crate::store::Store;
 use crate::store::replica_thread::ReplicaThread;
@@ -85,7 +85,6 @@ impl Server {
         runtime.spawn(replica.handle().relay());
         let identity = replica.identity();
         let has_joined = data.as_ref().is_some_and(|data| data.identity().joined);
-        leaseholders::keep(&runtime, config, identity.cluster, replica.handle());
 
         let (stop, stopping) = watch::channel(false);
         let unopened = |key, path: &Path| {
@@ -138,8 +137,15 @@ impl Server {
                 .with_peer_ca(config.peer_tls.as_ref().and_then(|files| files.ca.clone()))
                 .with_dev(config.dev || config.extend_after_max.is_some())
                 .with_extend_after_max(config.extend_after_max)
-                .with_access_control(access_control),
+                .with_access_control(access_control)
+                .awaiting_migration(UpgradePolicy {
+                    after: config.upgrade_after,
+                    is_postponed: config.postpones_upgrade,
+                }),
         );
+        let migrating = Arc::clone(&service);
+        runtime.spawn(async move { migrating.keep_current().await });
+        leaseholders::keep(&runtime, config, Arc::clone(&service), replica.handle());
         let protocols = Arc::new(protocols::Protocols {
             monitor: Arc::new(Monitor::new(Arc::clone(&service), resources, database)),
             service,

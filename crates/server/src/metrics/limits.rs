@@ -58,13 +58,11 @@ pub(crate) fn limit_remedy(name: &str) -> &'static str {
             "delete the reports of retired jobs with `tenure jobs --forget --prefix PREFIX -n NAMESPACE`"
         }
         "namespaces" => {
-            "reset unneeded settings with `tenure namespace set NAMESPACE --defaults`. From cluster \
-             version 9 on (`tenure members upgrade`), namespaces without leases and settings are reclaimed \
-             after a minute"
+            "reset unneeded settings with `tenure namespace set NAMESPACE --defaults`. Namespaces without \
+             leases and settings are reclaimed after a minute"
         }
         "keyspaces" => {
-            "empty keyspaces are reclaimed after a minute, from cluster version 9 on \
-             (`tenure members upgrade`). To empty one, use `etcdctl del --prefix PREFIX`"
+            "empty keyspaces are reclaimed after a minute. To empty one, use `etcdctl del --prefix PREFIX`"
         }
         "keys" | "key_bytes" => "delete unused keys with `etcdctl del --prefix PREFIX`",
         "tokens" => "remove revoked and expired tokens with `tenure token forget ID`",

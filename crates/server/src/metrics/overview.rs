@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use api::wire::{ClusterStatus, Code, HealthReason, MemberReport, MemberStatus, Overview, Severity};
-use lease::Ttl;
 use replica::MemberView;
 use replica::metrics::BUCKET_BOUNDS;
 
@@ -16,9 +15,6 @@ use super::versions::{Program, unfinished_upgrade};
 /// A member is reported if it lags by more than this many entries. A busy leader writes that many
 /// in about 4 s.
 const LAG_MAX: u64 = 1_000;
-/// A member of an old version counts as unreachable if the leader has not heard from it for longer
-/// than this.
-const SILENCE_MAX: Ttl = Ttl::from_millis(2_000);
 /// A token is reported this many days before it expires.
 const TOKEN_DAYS_MIN: i64 = 7;
 
@@ -44,10 +40,11 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
         Some((id, report)) => (Some(id), Some(report.clone())),
         None => (own.status.leader, None),
     };
-    let programs: Vec<_> = entries.iter().map(|(view, result)| (view.id, program(result))).collect();
+    let programs: Vec<_> =
+        entries.iter().map(|(view, result)| (view.id, result.as_ref().ok().map(Program::of))).collect();
     let upgrade = unfinished_upgrade(&programs, own.status.serving.then_some(own.cluster_version));
     let own_reports = || entries.iter().filter_map(|(view, result)| Some((view.id, result.as_ref().ok()?)));
-    let timing = own_reports().filter_map(|(_, it)| it.timing.clone()).collect();
+    let timing = own_reports().map(|(_, it)| it.timing.clone()).collect();
     let issuers = own_reports().map(|(id, it)| (id.to_string(), it.issuers.clone())).collect();
     let endpoints =
         own_reports().filter_map(|(id, it)| Some((id.to_string(), it.endpoint.clone()?))).collect();
@@ -97,18 +94,8 @@ pub(crate) fn problems(own: &Sample, entries: Vec<Entry>) -> BTreeSet<String> {
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {
-    // A member of an older version is never queried, so only the leader notices that it hangs.
-    let result = match (result, view.heard_ago) {
-        (Err(QueryError::Unsupported), Some(ago)) if ago > SILENCE_MAX => {
-            Err(QueryError::Unreachable(format!("silent for {}", api::wire::Span(ago.as_millis()))))
-        }
-        (result, _) => result,
-    };
     let (report, mut reasons) = match result {
         Ok(SelfReport { report, reasons, .. }) => (Some(report), reasons),
-        Err(error @ QueryError::Unsupported) => {
-            (None, vec![reason(Severity::Unknown, Reason::OldVersion, error.to_string())])
-        }
         Err(error) => (None, vec![reason(Severity::Critical, Reason::Unreachable, error.to_string())]),
     };
     let reports_draining = reasons.iter().any(|reason| reason.code == Code::Draining.as_str());
@@ -142,14 +129,6 @@ fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&Mem
     }
 }
 
-fn program(result: &Result<SelfReport, QueryError>) -> Option<Program> {
-    match result {
-        Ok(own) => Some(Program { supports: own.supports, version: Some(own.report.version.clone()) }),
-        Err(QueryError::Unsupported) => Some(Program::default()),
-        Err(QueryError::Unreachable(_)) => None,
-    }
-}
-
 fn no_leader(own: &Sample, leader: Option<u64>) -> Option<HealthReason> {
     leader.is_none().then(|| {
         let message = format!(
@@ -172,7 +151,7 @@ fn voters_missing(own: &Sample, entries: &[Entry]) -> Option<HealthReason> {
 
 fn backups_stopped(own: &Sample, entries: &[Entry]) -> Option<HealthReason> {
     let mut reports = entries.iter().flat_map(|(_, result)| result);
-    let has_writer = reports.any(|it| it.writes_backups || it.backup_age_ms.is_some());
+    let has_writer = reports.any(|it| it.writes_backups);
     // A member that is cut off, or has no reports yet, cannot know what the others do.
     let can_tell = own.status.serving && !entries.is_empty();
     (own.expects_backups && can_tell && !has_writer).then(|| {

@@ -45,7 +45,6 @@ codes! {
     MixedVersions = "mixed_versions",
     NoLeader = "no_leader",
     OldCa = "old_ca",
-    OldVersion = "old_version",
     Overloaded = "overloaded",
     RenewalFailed = "renewal_failed",
     Stopping = "stopping",

@@ -22,29 +22,27 @@ const CONNECTIONS_PERCENT_MAX: u64 = 90;
 /// add optional fields.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SelfReport {
-    pub(super) report: MemberReport,
+    pub(crate) report: MemberReport,
     pub(super) reasons: Vec<HealthReason>,
-    /// The highest cluster version that the member supports. Absent below version 3.
-    pub(super) supports: Option<u32>,
-    /// Absent from versions with fixed timeouts.
-    pub(super) timing: Option<MemberTiming>,
-    /// The member's own shared limits. Empty in versions without reserves.
+    /// The highest cluster version that the member supports.
+    pub(crate) supports: u32,
+    /// Its `upgrade.postpone`.
     #[serde(default)]
+    pub(crate) postpones_upgrade: bool,
+    pub(super) timing: MemberTiming,
+    /// The member's own shared limits.
     pub(super) limits: Vec<LimitUsage>,
     /// The key identifiers of the CAs that issued its certificates.
-    #[serde(default)]
     pub(super) issuers: Vec<String>,
     /// The age of the newest backup in its `backup.folder`.
     pub(super) backup_age_ms: Option<u64>,
-    /// Whether it has a `backup.folder`. Earlier versions report only `backup_age_ms`.
-    #[serde(default)]
+    /// Whether it has a `backup.folder`.
     pub(super) writes_backups: bool,
     /// Its `tls.cluster_name`.
     pub(super) cluster_name: Option<String>,
     /// The URL of its client port, if its certificate is managed.
     pub(super) endpoint: Option<String>,
     /// The digest of its `auth.bindings`.
-    #[serde(default)]
     pub(crate) bindings: String,
 }
 
@@ -77,8 +75,9 @@ impl SelfReport {
         SelfReport {
             report: figures(sample),
             reasons: reasons.into_iter().flatten().collect(),
-            supports: Some(lease::CLUSTER_VERSION_KNOWN),
-            timing: Some(sample.timing()),
+            supports: lease::CLUSTER_VERSION_KNOWN,
+            postpones_upgrade: sample.postpones_upgrade,
+            timing: sample.timing(),
             limits: sample.limits.clone(),
             backup_age_ms: sample
                 .backup

@@ -24,6 +24,8 @@ pub(crate) struct Sample {
     pub(crate) store: Store,
     /// The cluster version in the applied state.
     pub(crate) cluster_version: u32,
+    /// The setting `upgrade.postpone`.
+    pub(crate) postpones_upgrade: bool,
     /// The time of the reading, in Unix seconds.
     pub(crate) now: i64,
     pub(crate) uptime: Duration,

@@ -100,6 +100,7 @@ fn sample() -> Sample {
         cluster: 7,
         store: Store::Raft,
         cluster_version: lease::CLUSTER_VERSION_KNOWN,
+        postpones_upgrade: false,
         now: 0,
         uptime: Duration::ZERO,
         status: Status {
@@ -170,15 +171,6 @@ fn report(change: impl FnOnce(&mut Sample)) -> SelfReport {
     let mut sample = sample();
     change(&mut sample);
     SelfReport::new(&sample, None)
-}
-
-#[test]
-fn released_metrics_are_unchanged() {
-    let text = encode(sample());
-    for line in include_str!("released.txt").lines() {
-        assert!(text.lines().any(|it| it == line), "{line} is not in\n{text}");
-    }
-    assert!(!encode(Sample { logins: None, ..sample() }).contains("apiserver"));
 }
 
 /// The book's page of metrics is generated from docs/metrics.tsv. `UPDATE_GOLDENFILES=1` rewrites it.
@@ -288,9 +280,7 @@ fn any_reachable_writer_continues_the_backups() {
     let own = Sample { expects_backups: true, ..sample() };
     let has_stopped = |other| problems(&own, vec![(view(2), other)]).contains("backups_stopped");
     let without = report(|it| it.backup = None);
-    let released_writer = SelfReport { backup_age_ms: Some(1), ..without.clone() };
     assert!(!has_stopped(Ok(report(|_| {}))));
-    assert!(!has_stopped(Ok(released_writer)));
     assert!(has_stopped(Ok(without)));
     assert!(has_stopped(Err(QueryError::Unreachable(String::new()))));
 }
@@ -316,20 +306,6 @@ fn deposed_leader_is_a_lagging_follower() {
     let member = &status.members[1];
     assert_eq!((member.role.as_str(), member.lag_entries), ("follower", Some(1_001)));
     assert_eq!(member.reasons[0].code, "lagging");
-}
-
-#[test]
-fn leader_of_an_old_version_is_no_problem() {
-    let status = overview(&sample(), vec![(view(1), Err(QueryError::Unsupported))]).status;
-    assert_eq!((status.leader, status.health, status.waiters), (Some(1), Severity::Ok, None));
-    assert_eq!(status.members[0].health, Severity::Unknown);
-}
-
-#[test]
-fn silent_member_of_an_old_version_is_unreachable() {
-    let silent = MemberView { heard_ago: Some(Ttl::from_millis(2_001)), ..view(2) };
-    let status = overview(&sample(), vec![(silent, Err(QueryError::Unsupported))]).status;
-    assert_eq!(status.members[0].reasons[0].code, "unreachable");
 }
 
 #[test]

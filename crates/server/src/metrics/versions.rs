@@ -5,21 +5,23 @@ use std::collections::BTreeMap;
 use api::wire::{HealthReason, Severity};
 
 use super::reasons::{Reason, reason};
+use super::report::SelfReport;
 
-/// The program that a member runs. Old programs report only one of the fields, or none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// The program that a member runs.
+#[derive(Clone, Debug)]
 pub(super) struct Program {
+    version: String,
     /// The highest cluster version that it supports.
-    pub(super) supports: Option<u32>,
-    pub(super) version: Option<String>,
+    supports: u32,
+    postpones_upgrade: bool,
 }
 
 impl Program {
-    fn describe(&self) -> String {
-        match (&self.version, self.supports) {
-            (Some(version), Some(supports)) => format!("{version} (up to cluster version {supports})"),
-            (Some(version), None) => format!("{version} (an earlier build)"),
-            (None, _) => "an early version".to_owned(),
+    pub(super) fn of(own: &SelfReport) -> Program {
+        Program {
+            version: own.report.version.clone(),
+            supports: own.supports,
+            postpones_upgrade: own.postpones_upgrade,
         }
     }
 }
@@ -30,26 +32,31 @@ pub(super) fn unfinished_upgrade(
     members: &[(u64, Option<Program>)],
     cluster_version: Option<u32>,
 ) -> Option<HealthReason> {
-    let mut groups: BTreeMap<&Program, Vec<String>> = BTreeMap::new();
+    let mut groups: BTreeMap<(u32, &str), Vec<String>> = BTreeMap::new();
     for (id, program) in members {
         if let Some(program) = program {
-            groups.entry(program).or_default().push(id.to_string());
+            groups.entry((program.supports, &program.version)).or_default().push(id.to_string());
         }
     }
     if groups.len() > 1 {
-        let groups =
-            groups.iter().map(|(program, ids)| format!("{} on {}", program.describe(), ids.join(", ")));
+        let groups = groups.iter().map(|((supports, version), ids)| {
+            format!("{version} (up to cluster version {supports}) on {}", ids.join(", "))
+        });
         let message = format!(
             "the members run different versions: {}. Finish the upgrade, or roll it back",
             groups.collect::<Vec<_>>().join("; ")
         );
         return Some(reason(Severity::Warning, Reason::MixedVersions, message));
     }
-    let (supports, current) = (groups.keys().next()?.supports?, cluster_version?);
+    let (supports, current) = (groups.keys().next()?.0, cluster_version?);
     (current < supports && members.iter().all(|(_, program)| program.is_some())).then(|| {
+        let postponing = members.iter().find(|(_, program)| program.as_ref().is_some_and(|it| it.postpones_upgrade));
+        let next = match postponing {
+            Some((id, _)) => format!("member {id} has upgrade.postpone, so only `tenure members upgrade` raises it"),
+            None => "it rises once they have all run for five minutes".to_owned(),
+        };
         let message = format!(
-            "the cluster version is {current}, and all members support {supports}: `tenure members \
-             upgrade` enables the new features, and rules out a rollback"
+            "the cluster version is {current}, and all members support {supports}: {next}. That enables the new features, and rules out a rollback"
         );
         reason(Severity::Ok, Reason::UpgradePending, message)
     })
@@ -61,15 +68,16 @@ mod tests {
 
     #[test]
     fn each_stage_of_an_upgrade_has_its_reason() {
-        let program = |version: &str, supports| Some(Program { version: Some(version.to_owned()), supports });
-        let new = program("0.2.0", Some(3));
+        let program = |version: &str, supports| {
+            Some(Program { version: version.to_owned(), supports, postpones_upgrade: false })
+        };
+        let new = program("0.2.0", 14);
         let cases = [
-            (Some(Program::default()), 1, Some("mixed_versions")),
-            (program("0.2.0", None), 2, Some("mixed_versions")),
-            (program("0.2.1", Some(3)), 3, Some("mixed_versions")),
-            (None, 2, None),
-            (new.clone(), 2, Some("upgrade_pending")),
-            (new.clone(), 3, None),
+            (program("0.1.5", 13), 13, Some("mixed_versions")),
+            (program("0.2.1", 14), 14, Some("mixed_versions")),
+            (None, 13, None),
+            (new.clone(), 13, Some("upgrade_pending")),
+            (new.clone(), 14, None),
         ];
         for (other, cluster_version, expected) in cases {
             let members = [(1, new.clone()), (2, other)];

@@ -21,7 +21,6 @@ use super::frame::{self, FrameError};
 use super::hello::{self, HelloError};
 use super::log_dedup::LogDedup;
 use super::process_id::ProcessId;
-use super::query::{self, QUERY_MARK};
 use super::request::{QueuedRequest, ResponseSender};
 use super::secure::Proof;
 use super::socket;
@@ -78,17 +77,17 @@ impl Dialer {
     pub(super) async fn run(mut self) {
         let mut pause = Duration::ZERO;
         while let Some(first) = self.requests.recv().await {
-            let (why, worked) = match self.connect().await {
-                Ok((stream, version, proof)) => {
+            let (why, worked, is_outdated) = match self.connect().await {
+                Ok((stream, proof)) => {
                     self.log_connected();
                     let began = Instant::now();
-                    let why = self.exchange(first, stream, version, proof).await;
-                    (why, began.elapsed() >= STABLE_AFTER)
+                    let why = self.exchange(first, stream, proof).await;
+                    (why, began.elapsed() >= STABLE_AFTER, false)
                 }
-                Err(why) => {
-                    let why = why.to_string();
-                    fail(first, SendError::never_left(self.describe(&why)));
-                    (why, false)
+                Err(error) => {
+                    let why = error.to_string();
+                    fail(first, self.unsent(&why, error.is_outdated()));
+                    (why, false, error.is_outdated())
                 }
             };
             if worked {
@@ -96,12 +95,12 @@ impl Dialer {
             }
             self.log_error(&why);
             pause = if worked { Duration::ZERO } else { (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX) };
-            self.back_off(&why, pause).await;
+            self.back_off(self.unsent(&why, is_outdated), pause).await;
         }
     }
 
-    /// Returns the connection, its protocol version, and the proof of the member's identity.
-    async fn connect(&self) -> Result<(Stream, u8, Proof), HelloError> {
+    /// Returns the connection and the proof of the member's identity.
+    async fn connect(&self) -> Result<(Stream, Proof), HelloError> {
         let connected = socket::connect(&self.address, &self.security).await;
         let (mut stream, proof) = connected.map_err(HelloError::Unconnected)?;
         let target = PeerIdentity { member: self.member, ..self.me };
@@ -109,16 +108,17 @@ impl Dialer {
             return Err(HelloError::Certificate { found, wanted: target });
         }
         let hello = timeout(HELLO_WITHIN, hello::call(&mut stream, self.me, self.process, self.member)).await;
-        Ok((stream, hello.unwrap_or(Err(HelloError::Timeout))?, proof))
+        hello.unwrap_or(Err(HelloError::Timeout))?;
+        Ok((stream, proof))
     }
 
     /// Exchanges frames until the connection fails. Then fails its pending requests, and returns
     /// the reason.
-    async fn exchange(&mut self, first: QueuedRequest, stream: Stream, version: u8, proof: Proof) -> String {
+    async fn exchange(&mut self, first: QueuedRequest, stream: Stream, proof: Proof) -> String {
         let (read, write) = tokio::io::split(stream);
         let (unanswered, silence) = (PendingRequests::default(), self.silence());
         let why = tokio::select! {
-            why = send(first, &mut self.requests, write, &unanswered, version) => why.to_string(),
+            why = send(first, &mut self.requests, write, &unanswered) => why.to_string(),
             why = receive(read, &unanswered, silence) => why.to_string(),
             why = proof.void() => why,
         };
@@ -127,8 +127,7 @@ impl Dialer {
     }
 
     /// Waits for `pause`, and fails all queued and new requests meanwhile.
-    async fn back_off(&mut self, why: &str, pause: Duration) {
-        let why = SendError::never_left(self.describe(why));
+    async fn back_off(&mut self, why: SendError, pause: Duration) {
         let pause = sleep(pause);
         tokio::pin!(pause);
         loop {
@@ -138,6 +137,10 @@ impl Dialer {
                 () = &mut pause => return,
             }
         }
+    }
+
+    fn unsent(&self, why: &str, is_outdated: bool) -> SendError {
+        SendError { is_outdated, ..SendError::never_left(self.describe(why)) }
     }
 
     fn describe(&self, why: &str) -> String {
@@ -179,7 +182,6 @@ async fn send(
     requests: &mut UnboundedReceiver<QueuedRequest>,
     to: impl AsyncWrite + Unpin,
     unanswered: &PendingRequests,
-    version: u8,
 ) -> FrameError {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     let mut next = Some(first);
@@ -199,10 +201,6 @@ async fn send(
             // All senders were dropped.
             let Some(request) = request else { return Ok(()) };
             let Some((sending, answer)) = request.take() else { continue };
-            if version < query::SINCE_VERSION && sending.frame.first() == Some(&QUERY_MARK) {
-                drop(answer.send(Ok(Vec::new())));
-                continue;
-            }
             number += 1;
             if unanswered.add(number, answer) {
                 frame::write(&mut to, number, &sending.frame).await?;

@@ -34,7 +34,6 @@ pub(super) async fn is_duplicate(
     let registered = timeout(HELLO_WITHIN, hello::identify(&mut stream, me, member)).await;
     let is_duplicate = matches!(registered, Ok(Ok(process)) if process != newcomer);
     if is_duplicate {
-        // An older version has already closed the connection.
         drop(hello::send_process(&mut stream, ProcessId::DUPLICATE_NOTICE).await);
     }
     is_duplicate

@@ -7,13 +7,13 @@ use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::process_id::{self, ProcessId};
+use super::process_id::ProcessId;
 use super::stream::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity};
 use crate::tls;
 
 /// The protocol versions that this program supports.
-pub(super) const OURS: Versions = Versions { oldest: 1, newest: 3 };
+pub(super) const OURS: Versions = Versions { oldest: 3, newest: 3 };
 
 const MAGIC: [u8; 6] = *b"TENURE";
 const CALLS: u8 = 1;
@@ -118,6 +118,11 @@ pub(super) enum HelloError {
 }
 
 impl HelloError {
+    /// Whether the other member's protocol is older than any that this program speaks.
+    pub(super) fn is_outdated(&self) -> bool {
+        matches!(self, HelloError::Version { theirs, ours } if theirs.newest < ours.oldest)
+    }
+
     fn verdict(&self) -> u8 {
         match self {
             HelloError::Version { .. } => 1,
@@ -139,35 +144,25 @@ fn describe(error: &io::Error) -> String {
     tls::describe_handshake_error(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
 }
 
-/// Sends the caller's hello, and checks the listener's response. Returns the common version.
+/// Exchanges the hellos and the process ids, as the caller.
 pub(super) async fn call(
     stream: &mut Stream,
     caller: PeerIdentity,
     process: ProcessId,
     target: u64,
-) -> Result<u8, HelloError> {
-    let hello = exchange(stream, CallerHello { versions: OURS, caller, target }).await?;
-    let version = check_listener(hello, caller, target)?;
-    if version >= process_id::SINCE_VERSION {
-        stream.read_u64_le().await?;
-        send_process(stream, process).await?;
-    }
-    Ok(version)
+) -> Result<(), HelloError> {
+    identify(stream, caller, target).await?;
+    Ok(send_process(stream, process).await?)
 }
 
-/// Returns the listener's process id. This does not replace the caller's regular connection: an
-/// older listener rejects the version, and a newer one still waits for the caller's process id.
+/// Returns the listener's process id. This does not replace the caller's regular connection, because
+/// the listener still waits for the caller's process id.
 pub(super) async fn identify(
     stream: &mut Stream,
     caller: PeerIdentity,
     target: u64,
 ) -> Result<ProcessId, HelloError> {
-    let versions = Versions { oldest: process_id::SINCE_VERSION, ..OURS };
-    let hello = exchange(stream, CallerHello { versions, caller, target }).await?;
-    let is_target = hello.listener == PeerIdentity { member: target, ..caller };
-    if is_target && hello.versions.newest < process_id::SINCE_VERSION {
-        return Ok(ProcessId::OLD);
-    }
+    let hello = exchange(stream, CallerHello { versions: OURS, caller, target }).await?;
     check_listener(hello, caller, target)?;
     Ok(ProcessId(stream.read_u64_le().await?))
 }
@@ -185,7 +180,7 @@ async fn exchange(stream: &mut Stream, hello: CallerHello) -> Result<ListenerHel
     ListenerHello::decode(&bytes).ok_or(HelloError::Unrecognized("this is not the peer port of a member"))
 }
 
-fn check_listener(hello: ListenerHello, caller: PeerIdentity, target: u64) -> Result<u8, HelloError> {
+fn check_listener(hello: ListenerHello, caller: PeerIdentity, target: u64) -> Result<(), HelloError> {
     let ListenerHello { versions, listener, verdict } = hello;
     let member = HelloError::Member { listens: listener.member, target };
     match verdict {
@@ -193,7 +188,7 @@ fn check_listener(hello: ListenerHello, caller: PeerIdentity, target: u64) -> Re
             Err(HelloError::Cluster { theirs: listener.cluster, ours: caller.cluster })
         }
         0 if listener.member != target => Err(member),
-        0 => Ok(versions.newest.min(OURS.newest)),
+        0 => Ok(()),
         1 => Err(HelloError::Version { theirs: versions, ours: OURS }),
         2 => Err(HelloError::Cluster { theirs: listener.cluster, ours: caller.cluster }),
         3 => Err(member),
@@ -221,22 +216,18 @@ pub(super) async fn answer(
     let verdict = result.as_ref().map_or_else(HelloError::verdict, |()| 0);
     stream.write_all(&ListenerHello { versions: OURS, listener, verdict }.encode()).await?;
     stream.flush().await?;
-    Ok(HelloOutcome { caller: call.caller.member, version: call.versions.newest.min(OURS.newest), result })
+    Ok(HelloOutcome { caller: call.caller.member, result })
 }
 
 /// Sends this process's id to an accepted caller, and returns the caller's.
-pub(super) async fn exchange_processes(stream: &mut Stream, version: u8) -> io::Result<ProcessId> {
-    if version < process_id::SINCE_VERSION {
-        return Ok(ProcessId::OLD);
-    }
+pub(super) async fn exchange_processes(stream: &mut Stream) -> io::Result<ProcessId> {
     send_process(stream, ProcessId::own()).await?;
     stream.read_u64_le().await.map(ProcessId)
 }
 
-/// The caller's id, the common version and the verdict.
+/// The caller's id and the verdict.
 pub(super) struct HelloOutcome {
     pub(super) caller: u64,
-    pub(super) version: u8,
     pub(super) result: Result<(), HelloError>,
 }
 

@@ -169,7 +169,7 @@ impl<A: HandlerFactory> ListenerState<A> {
             Ok((stream, called, proof))
         };
         let greeted = timeout(HELLO_WITHIN, hello).await.unwrap_or(Err(HelloError::Timeout));
-        let (mut stream, HelloOutcome { caller, version, result }, proof) = match greeted {
+        let (mut stream, HelloOutcome { caller, result }, proof) = match greeted {
             Ok(greeted) => greeted,
             // The caller was stopped or gave up.
             Err(HelloError::Io(error)) if is_gone(&error) => {
@@ -180,7 +180,7 @@ impl<A: HandlerFactory> ListenerState<A> {
         if let Err(why) = result {
             return self.log_error(format!("member {caller}, calling from {from}, was refused: {why}"));
         }
-        let process = timeout(SILENT_MAX, hello::exchange_processes(&mut stream, version)).await;
+        let process = timeout(SILENT_MAX, hello::exchange_processes(&mut stream)).await;
         // A caller that only asks for this process's id leaves here.
         let Ok(Ok(process)) = process else { return };
         if process == ProcessId::DUPLICATE_NOTICE {

@@ -8,7 +8,7 @@
 //!
 //! caller    "TENURE" │ 1 u8 │ oldest u8 │ newest u8 │ cluster u128 │ caller u64 │ target u64
 //! listener  "TENURE" │ 2 u8 │ oldest u8 │ newest u8 │ cluster u128 │ member u64 │ verdict u8
-//! listener  process id u64      since version 3, if the caller is accepted
+//! listener  process id u64      if the caller is accepted
 //! caller    process id u64      likewise
 //! frames    length u32 │ request id u64 │ payload
 //!
@@ -18,8 +18,7 @@
 //!
 //! Integers are little-endian. The format of the two hellos never changes, so any two versions can
 //! report why they are incompatible. Each side supports the protocol versions `oldest` to `newest`,
-//! and the newest common one is used. A response carries the id of its request. Version 2 adds
-//! [queries](query).
+//! and the newest common one is used. A response carries the id of its request.
 //!
 //! * A member has one outbound connection to each other member, which all its links to that member
 //!   share. A caller's new connection replaces its old one, unless the two are [`duplicates`].

@@ -2,16 +2,11 @@
 
 use std::sync::LazyLock;
 
-/// The first protocol version in which a process id follows each hello.
-pub(super) const SINCE_VERSION: u8 = 3;
-
 /// A random number that a process draws once, or one of the constants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProcessId(pub(super) u64);
 
 impl ProcessId {
-    /// Any process whose protocol version has no ids.
-    pub(super) const OLD: ProcessId = ProcessId(0);
     /// `tenure join`, which calls with the id of a member that may already run.
     pub(super) const JOIN: ProcessId = ProcessId(1);
     /// The caller only reports that it has refused another process with the listener's member id.

@@ -4,18 +4,12 @@
 //! request    0 u8 │ body          a replica's frames start with their version, which is never 0
 //! response   body                 empty if the member does not support the query; 0 u8 if it is too busy
 //! ```
-//!
-//! Queries exist since version 2 of the peer protocol. An older member that received a query would
-//! close the connection, which also carries Raft's traffic. The caller therefore sends no query to
-//! an older member, and supplies the empty response itself.
 
 use replica::{ReplyFuture, WireError};
 use tokio::sync::{mpsc, oneshot};
 
 use super::listen::{HandlerFactory, RequestHandler};
 
-/// The first protocol version with queries.
-pub(super) const SINCE_VERSION: u8 = 2;
 /// The first byte of a query's frame.
 pub(crate) const QUERY_MARK: u8 = 0;
 /// The most queries that wait for the client threads.

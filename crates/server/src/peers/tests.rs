@@ -20,8 +20,6 @@ use super::*;
 const CLUSTER: u128 = 0xabc;
 const ME: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 1 };
 const OTHER: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 2 };
-const V1: Versions = Versions { oldest: 1, newest: 1 };
-const V2: Versions = Versions { oldest: 1, newest: 2 };
 /// The timeout for anything that a test expects to happen.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -156,8 +154,15 @@ fn welcome() -> Vec<u8> {
     ListenerHello { versions: OURS, listener: OTHER, verdict: 0 }.encode()
 }
 
-fn welcome_of_version_2() -> Vec<u8> {
-    ListenerHello { versions: V2, listener: OTHER, verdict: 0 }.encode()
+/// The listener's hello, and its process id.
+fn greeting() -> Vec<u8> {
+    [welcome(), ProcessId::own().0.to_le_bytes().into()].concat()
+}
+
+/// The hello of another member, and its process id.
+fn call_of(member: u64) -> Vec<u8> {
+    [CallerHello { versions: OURS, caller: PeerIdentity { member, ..ME }, target: 2 }.encode(), vec![7; 8]]
+        .concat()
 }
 
 fn frame(ask: u64, bytes: &[u8]) -> Vec<u8> {
@@ -218,17 +223,6 @@ async fn wrong_member_and_self_connection_are_rejected() {
 }
 
 #[tokio::test]
-async fn query_is_never_sent_to_a_member_of_version_1() {
-    let (link, mut stream) =
-        false_member(ListenerHello { versions: V1, listener: OTHER, verdict: 0 }.encode()).await;
-    assert_eq!(ask(&link, &[QUERY_MARK, 7]).await, Ok(Vec::new()));
-    let _pending = link.ask(b"raft".to_vec());
-    let mut sent = [0; 16];
-    stream.read_exact(&mut sent).await.unwrap();
-    assert_eq!(sent.as_slice(), frame(1, b"raft"));
-}
-
-#[tokio::test]
 async fn incompatible_versions_are_reported_on_both_sides() {
     let member = Member::start();
     let newer = Versions { oldest: 8, newest: 9 };
@@ -242,25 +236,32 @@ async fn incompatible_versions_are_reported_on_both_sides() {
     stream.write_all(&[call, vec![7; 8], frame(5, b"a")].concat()).await.unwrap();
     let mut answer = [0; 34 + 8 + 12 + 2];
     stream.read_exact(&mut answer).await.unwrap();
-    assert_eq!(
-        answer.as_slice(),
-        [welcome(), ProcessId::own().0.to_le_bytes().into(), frame(5, b"a\x01")].concat()
-    );
+    assert_eq!(answer.as_slice(), [greeting(), frame(5, b"a\x01")].concat());
 
     let refused = ListenerHello { versions: newer, listener: OTHER, verdict: 1 }.encode();
     let (link, _stream) = false_member(refused).await;
     let why = ask(&link, b"a").await.unwrap_err();
-    let expected = "version 8 to 9 of the peer protocol, but this member speaks 1 to 3: upgrade";
+    let expected = "version 8 to 9 of the peer protocol, but this member speaks 3: upgrade";
     assert!(why.contains(expected), "{why}");
 }
 
 #[tokio::test]
+async fn only_an_older_protocol_counts_as_outdated() {
+    for (newest, is_outdated) in [(2, true), (9, false)] {
+        let versions = Versions { oldest: newest, newest };
+        let (link, _stream) =
+            false_member(ListenerHello { versions, listener: OTHER, verdict: 1 }.encode()).await;
+        assert_eq!(link.ask(b"a".to_vec()).await.unwrap_err().is_outdated, is_outdated);
+    }
+}
+
+#[tokio::test]
 async fn broken_connection_fails_its_pending_requests() {
-    let (link, mut stream) = false_member(welcome_of_version_2()).await;
+    let (link, mut stream) = false_member(greeting()).await;
     let asked = link.ask(b"a".to_vec());
-    let mut sent = [0; 12 + 1];
+    let mut sent = [0; 8 + 12 + 1];
     stream.read_exact(&mut sent).await.unwrap();
-    assert_eq!(sent.as_slice(), frame(1, b"a"), "the abandoned first request is not sent");
+    assert_eq!(sent[8..], frame(1, b"a"), "the abandoned first request is not sent");
     stream.write_all(&frame(1, b"answer")[..14]).await.unwrap();
     drop(stream);
     let why = asked.await.unwrap_err().why;
@@ -274,7 +275,7 @@ async fn malformed_input_does_not_affect_other_connections() {
     let member = Member::start();
     let link = member.link();
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
-    let hello = CallerHello { versions: V1, caller: PeerIdentity { member: 3, ..ME }, target: 2 }.encode();
+    let hello = call_of(3);
     let too_long = [(PEER_FRAME_BYTES_MAX as u32 + 1).to_le_bytes().as_slice(), &[0; 8], b"abc"].concat();
     for bytes in
         [&b"GET / HTTP/1.1\r\nhost: localhost:7401\r\nuser-agent: a browser\r\n\r\n"[..], b"", &[0; 100]]
@@ -288,7 +289,7 @@ async fn malformed_input_does_not_affect_other_connections() {
         let mut stream = member.raw().await;
         stream.write_all(&[&hello, bytes].concat()).await.unwrap();
         stream.shutdown().await.unwrap();
-        assert_eq!(rest(&mut stream).await, welcome());
+        assert_eq!(rest(&mut stream).await, greeting());
     }
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01", "over the same connection as before");
 }
@@ -299,7 +300,7 @@ async fn oversized_frame_is_rejected() {
     let link = member.link();
     let why = ask(&link, &vec![0; PEER_FRAME_BYTES_MAX + 1]).await.unwrap_err();
     assert!(why.contains("a frame of 67108865 bytes; the limit is 67108864"), "{why}");
-    let (link, mut stream) = false_member(welcome_of_version_2()).await;
+    let (link, mut stream) = false_member(greeting()).await;
     let asked = link.ask(b"a".to_vec());
     stream.write_all(&[&u32::MAX.to_le_bytes()[..], &[0; 8]].concat()).await.unwrap();
     let why = asked.await.unwrap_err().why;
@@ -365,17 +366,15 @@ async fn silent_caller_is_closed_unless_it_is_between_requests() {
     let member = Member::start();
     let idle = member.link();
     assert_eq!(ask(&idle, b"a").await.unwrap(), b"a\x01");
-    let hello =
-        |member| CallerHello { versions: V2, caller: PeerIdentity { member, ..ME }, target: 2 }.encode();
     let mut request = Vec::new();
     frame::write(&mut request, 1, b"abc").await.unwrap();
     let mut silent = Vec::new();
     for bytes in [
         Vec::new(),
-        hello(3).to_vec(),
+        call_of(3),
         CallerHello { versions: OURS, caller: ME, target: 2 }.encode(),
-        [&hello(4)[..], &request[..5]].concat(),
-        [&hello(5)[..], &request, &request[..13]].concat(),
+        [&call_of(4)[..], &request[..5]].concat(),
+        [&call_of(5)[..], &request, &request[..13]].concat(),
     ] {
         let mut stream = member.raw().await;
         stream.write_all(&bytes).await.unwrap();
@@ -389,7 +388,7 @@ async fn silent_caller_is_closed_unless_it_is_between_requests() {
 
 #[tokio::test]
 async fn send_queue_is_bounded() {
-    let (link, stream) = false_member(welcome_of_version_2()).await;
+    let (link, stream) = false_member(greeting()).await;
     let part = PEER_FRAME_BYTES_MAX / 4;
     let asked: Vec<_> = (0..12).map(|_| link.ask(vec![0; part])).collect();
     let why = asked.into_iter().last().unwrap().await.unwrap_err().why;

@@ -1,7 +1,7 @@
 //! The checks that every request on the client port passes before its handler runs.
 //!
 //! ```text
-//! Host and Origin ─▶ a file of the dashboard? ─▶ connection limit ─▶ authentication ─▶ handler
+//! Host and Origin ─▶ a file of the dashboard? ─▶ connection limit ─▶ migration ─▶ authentication ─▶ handler
 //! ```
 //!
 //! They share one middleware, because each of axum's layers copies all layers below it for every
@@ -18,9 +18,22 @@ use axum::response::Response;
 use super::authentication::authenticate;
 use super::listener::overflow;
 use super::origin::AllowedHosts;
-use super::reply::problem_as;
+use super::reply::{problem, problem_as};
 use super::{dashboard, origin};
 use crate::service::Service;
+
+/// The prefixes of the paths that are served before the data is migrated. They describe the member.
+const BEFORE_MIGRATION: [&str; 9] = [
+    "/healthz",
+    "/readyz",
+    "/metrics",
+    "/depengine",
+    "/introspection/metrics",
+    "/introspection/depengine",
+    "/v1/status",
+    "/v1/diagnostics",
+    "/v1/members",
+];
 
 /// The settings of [`guard`].
 #[derive(Clone)]
@@ -39,7 +52,15 @@ pub(super) async fn guard(State(gate): State<Gate>, request: Request, next: Next
     if let Some(file) = dashboard::response(&request) {
         return file;
     }
-    let response = match overflow::rejection(&gate.service, &request) {
+    let mut rejection = overflow::rejection(&gate.service, &request);
+    let migration = &gate.service.migration;
+    if rejection.is_none()
+        && !migration.is_done()
+        && !BEFORE_MIGRATION.iter().any(|it| request.uri().path().starts_with(it))
+    {
+        rejection = migration.admit().await.err().map(problem);
+    }
+    let response = match rejection {
         Some(rejection) => rejection,
         None if gate.authenticates => authenticate(&gate.service, request, next).await,
         None => next.run(request).await,

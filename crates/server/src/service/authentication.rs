@@ -28,13 +28,6 @@ impl Service {
         }
     }
 
-    /// Whether this member's applied state records `id` as a first operator's token.
-    pub(crate) fn has_recorded_first_token(&self, id: lease::CredentialId) -> bool {
-        let mut is_recorded = false;
-        self.backend.peek(&mut |table, _| is_recorded = table.settings().first_tokens.contains(&id));
-        is_recorded
-    }
-
     /// Refreshes the credential cache from this member's applied state.
     ///
     /// Reads are authorized only by this cache. For a change, the leader checks again that the token

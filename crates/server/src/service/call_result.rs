@@ -120,8 +120,6 @@ pub(crate) struct LeaseRequest {
     pub(crate) action: LeaseAction,
     /// Whether some leases are hidden from the caller. If so, the reply mentions no other lease.
     pub(crate) is_restricted: bool,
-    /// Whether this revoke would end a cooldown if the cluster version were higher.
-    pub(crate) needs_upgrade: bool,
     /// Set for an extend that may wait for others.
     pub(crate) keep_alive_delay: Option<Patience>,
     /// About how many leases are held. `None` if the time of the next extend is not to be aligned.
@@ -131,15 +129,7 @@ pub(crate) struct LeaseRequest {
 impl LeaseRequest {
     /// A request of a caller who may see all leases.
     pub(super) fn of(namespace: String, name: String, action: LeaseAction) -> LeaseRequest {
-        LeaseRequest {
-            namespace,
-            name,
-            action,
-            is_restricted: false,
-            needs_upgrade: false,
-            keep_alive_delay: None,
-            held: None,
-        }
+        LeaseRequest { namespace, name, action, is_restricted: false, keep_alive_delay: None, held: None }
     }
 
     /// How long the request waited for others, with its client's consent.

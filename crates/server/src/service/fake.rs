@@ -46,19 +46,13 @@ struct State {
 }
 
 impl Fake {
-    /// Raises the cluster version to the newest.
-    pub(crate) fn upgrade(&self) {
-        let mut version = 0;
-        self.peek(&mut |table, _| version = table.settings().version);
-        let changes = vec![lease::Change::ClusterVersion(lease::CLUSTER_VERSION_KNOWN)];
-        let command = Command::Set { version, changes };
-        let deadline = lease::DEADLINE_DEFAULT;
-        self.propose(Proposal::new(command, deadline, Box::new(drop)));
-    }
-
     pub(crate) fn new() -> Fake {
+        let mut table = Table::new(0);
+        let initialize =
+            Request::new(None, Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN });
+        table.apply_batch(1, &Batch::new(1, Time::ZERO, 0, vec![initialize]));
         let state = State {
-            table: Table::new(0),
+            table,
             now: Time::from_nanos(1_000_000_000),
             mute: false,
             proposals: Vec::new(),

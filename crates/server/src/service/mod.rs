@@ -25,14 +25,13 @@ mod describe;
 pub(crate) mod fake;
 mod idle_time;
 mod invitations;
-mod legacy_spelling;
+mod migration;
 mod monitoring;
 mod observation;
 mod parse;
 mod peer_query;
 mod polls;
 mod prepare;
-mod registration;
 mod replies;
 mod responder;
 mod rights;
@@ -64,7 +63,7 @@ pub(crate) use calls::tokens::CredentialChange;
 pub(crate) use calls::waits::PendingWait;
 pub(crate) use calls::watch::WatchHandle;
 pub(crate) use invitations::{Applicant, InvitationService};
-use legacy_spelling::LegacySpelling;
+pub(crate) use migration::UpgradePolicy;
 pub(crate) use monitoring::Monitor;
 pub(crate) use monitoring::key_exchange::KeyExchange;
 pub(crate) use parse::{REPORT_MS_MAX, bounds};
@@ -97,7 +96,7 @@ pub(crate) struct Service {
     first_token: Mutex<Option<CredentialChange>>,
     /// The number of held leases at the last upkeep.
     held: AtomicU64,
-    legacy: LegacySpelling,
+    pub(crate) migration: migration::Migration,
     scans: search::ScanThread,
     calendars: calendars::Calendars,
     polls: polls::Polls,
@@ -131,7 +130,7 @@ impl Service {
             ..Welcome::default()
         };
         Service {
-            legacy: LegacySpelling::new(Arc::clone(&backend)),
+            migration: migration::Migration::finished(),
             peers: PeerClient::new(Arc::clone(&backend)),
             backend,
             welcome,
@@ -199,9 +198,10 @@ impl Service {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// The member's status.
+    /// The member's status. It does not serve before its data is migrated.
     pub(crate) fn status(&self) -> Status {
-        self.backend.status()
+        let status = self.backend.status();
+        Status { serving: status.serving && self.migration.is_done(), ..status }
     }
 
     /// The lease time of this member's table.
@@ -232,9 +232,8 @@ impl Service {
         self.backend.is_under_pressure()
     }
 
-    /// Periodic upkeep: tends to the legacy spellings and the activity, and records the number of held leases.
+    /// Periodic upkeep: tends to the activity, and records the number of held leases.
     pub(crate) fn run_upkeep(&self, status: &Status) {
-        self.maintain_legacy_spellings();
         self.maintain_activity();
         self.idle.observe(status.reading.now, Instant::now());
         self.held.store(status.held, Ordering::Relaxed);
@@ -309,7 +308,7 @@ impl Service {
             Call::List(list) => self.list(caller, &list, responder),
             Call::Count(count) => self.count(caller, &count, responder),
             Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),
-            Call::Revoke(revoke) => self.propose(caller, self.prepare_revoke(caller, revoke), responder),
+            Call::Revoke(revoke) => self.propose(caller, prepare::revoke_as(caller, revoke), responder),
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
             Call::Search(search) => self.find(caller, &search, responder),
@@ -353,7 +352,7 @@ impl Service {
             Ok((request, draft)) => {
                 let observed = observation::ObservedClaim::of(self, caller, &request);
                 let responder = TimedResponder::new(self, observed, Instant::now(), responder);
-                self.send_proposal(self.proposal(draft, caller, caller.only(), request, responder))
+                self.backend.propose(self.proposal(draft, caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),
         }
@@ -371,25 +370,6 @@ impl Service {
         let held = Some(self.held.load(Ordering::Relaxed));
         let request = LeaseRequest { keep_alive_delay: draft.patience.clone(), held, ..request };
         draft.into_proposal(caller, only_holder, request, responder)
-    }
-
-    fn send_proposal(&self, proposal: Proposal) {
-        if self.legacy.may_affect(&proposal) {
-            self.legacy.propose_all(vec![proposal]);
-        } else {
-            self.backend.propose(proposal);
-        }
-    }
-
-    fn send_proposals(&self, proposals: Vec<Proposal>) {
-        let (affected, plain): (Vec<_>, Vec<_>) =
-            proposals.into_iter().partition(|proposal| self.legacy.may_affect(proposal));
-        if !plain.is_empty() {
-            self.backend.propose_all(plain);
-        }
-        if !affected.is_empty() {
-            self.legacy.propose_all(affected);
-        }
     }
 }
 

@@ -97,7 +97,7 @@ impl ObservedAcquire {
             let mut previous = None;
             service.backend.peek(&mut |table, at| {
                 let key = lease.as_ref().unwrap_or(key);
-                let Some(view) = service.legacy.keys.get(table, key) else { return };
+                let Some(view) = table.get(key) else { return };
                 let current = view.grant.filter(|grant| Some(grant.token) != own).map(|grant| grant.holder);
                 // Only a slow wait is worth a search of the history.
                 let ends = if waited.as_millis() >= SLOW_WAIT_MS {
@@ -202,7 +202,7 @@ impl Service {
         });
         activity.elections.clear_stable(now_ms, |keys| {
             self.map_in_table(keys, |table, now, key| {
-                let since = self.legacy.keys.get(table, key).and_then(|lease| lease.grant?.since);
+                let since = table.get(key).and_then(|lease| lease.grant?.since);
                 Some(since.map_or(0, |since| since.until(now).as_millis()))
             })
         });

@@ -105,6 +105,7 @@ impl PeerClient {
                 Err(QueryError::Unreachable("it is too busy".to_owned()))
             }
             Ok(Ok(response)) => serde_json::from_slice(&response).map_err(|_| QueryError::Unsupported),
+            Ok(Err(error)) if error.is_outdated => Err(QueryError::Unsupported),
             Ok(Err(error)) => Err(QueryError::Unreachable(error.why)),
             Err(_) => Err(QueryError::Unreachable(format!("timed out after {within:?}"))),
         }

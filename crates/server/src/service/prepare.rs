@@ -3,10 +3,10 @@
 use api::wire::{Code, Problem, Step};
 use lease::batches::Command;
 use lease::job_records::{AttemptDetails, JobChange};
-use lease::{Claim, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
+use lease::{Claim, Holder, Instance, Key, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
-use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, parse};
+use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
 use crate::identity::{Caller, Operation, Scope, authorize};
 
 /// A proposal without a responder.
@@ -263,27 +263,12 @@ fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Pro
     Ok(Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO })
 }
 
-impl Service {
-    /// Prepares a revoke. An old cluster cannot end a cooldown, and refuses such a revoke with
-    /// `lost`. The request is then marked, so that the message names the remedy.
-    ///
-    /// A caller without the right to end a grant at once gets a command that cannot do so. Only apply
-    /// can tell a grant from a cooldown, because this member's table may be out of date.
-    pub(super) fn prepare_revoke(&self, caller: &Caller, revoke: api::wire::Revoke) -> PrepareResult<Draft> {
-        let scope = Scope::Lease { namespace: &revoke.namespace, name: &revoke.name, holder: None };
-        if revoke.now && authorize(&caller.principal, Operation::RevokeNow, scope).is_err() {
-            return end_cooldown(revoke);
-        }
-        let may_end_cooldown = revoke.now && revoke.heir.is_none();
-        let (mut request, draft) = self::revoke(revoke)?;
-        if may_end_cooldown && self.cluster_version() < LOCKS_SINCE {
-            let key = parse::key(&request.namespace, &request.name)?;
-            self.backend.peek(&mut |table, _| {
-                let lease = self.legacy.keys.get(table, &key).filter(|lease| lease.cooldown.is_some());
-                request.needs_upgrade =
-                    lease.and_then(|lease| lease.last_end).map(|end| end.token) == request.action.token();
-            });
-        }
-        Ok((request, draft))
+/// Prepares a revoke. A caller without the right to end a grant at once gets a command that cannot do
+/// so. Only apply can tell a grant from a cooldown, because this member's table may be out of date.
+pub(super) fn revoke_as(caller: &Caller, request: api::wire::Revoke) -> PrepareResult<Draft> {
+    let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
+    if request.now && authorize(&caller.principal, Operation::RevokeNow, scope).is_err() {
+        return end_cooldown(request);
     }
+    revoke(request)
 }

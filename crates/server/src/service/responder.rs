@@ -8,7 +8,6 @@
 //! | [`AuditedResponder`] | the audit log, and then another responder |
 //! | `GroupResponder` | an audit entry for each lease of a claim, and then another responder |
 //! | [`TimedResponder`] | a latency histogram, and then another responder |
-//! | [`NoResponder`] | nowhere |
 //!
 //! Responders are plain structs that nest by value. A command boxes its responder once, at the
 //! boundary to the replica (`Draft::into_proposal`).
@@ -49,13 +48,6 @@ impl<F: FnOnce(CallResult) + Send + 'static> Responder for F {
     fn respond(self, result: CallResult) {
         self(result);
     }
-}
-
-/// Discards the result.
-pub(super) struct NoResponder;
-
-impl Responder for NoResponder {
-    fn respond(self, _: CallResult) {}
 }
 
 /// Records the latency of a claim or an extend, and notes the grants of a claim. It then passes the result on.

@@ -1,8 +1,8 @@
 //! The service on a fake replica. `tests/messages.txt` covers the wording of errors.
 
+mod cooldown_limit;
 mod messages;
 mod settings;
-mod version;
 
 use std::sync::{Arc, mpsc};
 

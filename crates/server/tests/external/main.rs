@@ -3,8 +3,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
 
-mod etcd_port;
 mod monitoring;
 #[path = "../observe.rs"]
 mod observe;
+mod upgrade;
 mod vanished;

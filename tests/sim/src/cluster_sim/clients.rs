@@ -65,7 +65,7 @@ struct Client {
     steady_ttl_ms: Option<u64>,
 }
 
-/// Runs one client. With `lock_keys`, it uses the features of cluster version 3 on these leases.
+/// Runs one client. With `lock_keys`, it uses pools, sets and cooldowns on these leases.
 pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster, lock_keys: Option<Range<usize>>) {
     let (client, inputs) = new_client(number, rate, cluster, lock_keys);
     client.run(inputs).await;

@@ -115,7 +115,7 @@ impl World for SimWorld {
 
 thread_local! {
     static ENTRIES_KEPT: Cell<u64> = const { Cell::new(0) };
-    static FIRST_VERSION: Cell<u32> = const { Cell::new(0) };
+    static FIRST_VERSION: Cell<u32> = const { Cell::new(lease::CLUSTER_VERSION_KNOWN) };
 }
 
 /// How long faults are injected.
@@ -141,7 +141,7 @@ pub fn run_postgres(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violatio
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Basic)))
 }
 
-/// Like [`run`], with the requests of cluster version 3.
+/// Like [`run`], with pools, sets and cooldowns.
 pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Locks)))
 }
@@ -152,7 +152,7 @@ pub fn run_direct(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(store, Workload::Direct)))
 }
 
-/// Like [`run_postgres`], with the requests of cluster version 3.
+/// Like [`run_postgres`], with pools, sets and cooldowns.
 pub fn run_postgres_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Locks)))
 }
@@ -271,16 +271,13 @@ async fn random_scenario(store: Store, workload: Workload) {
         SimDatabase::new(is_synchronous)
     });
     let lock_keys = workload.has_locks().then(|| {
-        FIRST_VERSION.set(executor::with_rng(|rng| workload::pick_version(rng, workload)));
+        FIRST_VERSION.set(executor::with_rng(workload::pick_version));
         executor::with_rng(workload::pick_leases)
     });
     let schedule = (workload == Workload::Jobs).then(|| {
-        FIRST_VERSION.set(executor::with_rng(workload::pick_jobs_version));
+        FIRST_VERSION.set(executor::with_rng(workload::pick_version));
         executor::with_rng(|it| Schedule::pick(it, 1_000, FAULTS + 5 * SECOND))
     });
-    if workload == Workload::Keys {
-        FIRST_VERSION.set(executor::with_rng(workload::pick_keys_version));
-    }
     let cluster = Cluster::new(parameters, database);
     let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());

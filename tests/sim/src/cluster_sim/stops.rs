@@ -10,7 +10,7 @@ use super::checker::{self, POLL_INTERVAL};
 use super::cluster::{Cluster, Parameters, RECOVERY_TIMEOUT};
 use super::database::SimDatabase;
 use super::executor::{self, now, sleep, spawn_in, with_rng};
-use super::{ClusterGuard, ENTRIES_KEPT, FIRST_VERSION, Store, clients, faults, monitor};
+use super::{ClusterGuard, ENTRIES_KEPT, Store, clients, faults, monitor};
 use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::counters::Counter;
@@ -24,7 +24,6 @@ pub(super) const END: u64 = EVENTS + 2 * RECOVERY_TIMEOUT;
 
 pub(super) async fn run(store: Store) {
     ENTRIES_KEPT.set(1_000);
-    FIRST_VERSION.set(lease::LOCKS_SINCE);
     let parameters = Parameters {
         voters: 3,
         segment_bytes: 64 * 1_024,
@@ -99,8 +98,6 @@ async fn poll_order(cluster: Cluster) {
         sleep(POLL_INTERVAL).await;
         let view = |(incarnation, handle): (executor::Incarnation, replica::Handle)| {
             let Status { term, leader, serving, .. } = handle.status();
-            // A restarted member holds a pool's acquire back until it has applied the version.
-            let serving = serving && handle.peek(|table, _| table.settings().cluster_version > 0);
             leader.filter(|_| serving && !cluster.sessions.is_stopping(incarnation)).zip(Some(term))
         };
         let views: BTreeSet<_> =

@@ -10,13 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::calls::Call;
 use lease::batches::Command;
-use lease::{EventKind, LATE_CLAIMS_SINCE, Outcome, Refusal};
+use lease::{EventKind, Outcome, Refusal};
 
 use super::exchanges::Exchange;
 use super::{CheckResult, CommittedEntry, grants};
-
-/// The entries that a leader may have sealed before it applied an upgrade, and that upgrade.
-const ENTRIES_BEFORE_UPGRADE: u32 = 3;
 
 /// The instance, the seq and the lease's name.
 type CallId = (u64, u64, String);
@@ -27,10 +24,8 @@ pub(super) struct LateRequests {
     reported: BTreeMap<CallId, BTreeSet<u64>>,
     /// The tokens that a response reported as confirmed.
     confirmed: BTreeSet<u64>,
-    /// The grants that a claim or the queue made at cluster version 4, each with its seq in the table.
+    /// The grants that a claim or the queue made, each with its seq in the table.
     covered: BTreeMap<u64, u64>,
-    /// The number of entries at that version.
-    upgraded_entries: u32,
 }
 
 impl LateRequests {
@@ -50,10 +45,7 @@ impl LateRequests {
                 ));
             }
         }
-        self.upgraded_entries += u32::from(entry.table.settings().cluster_version >= LATE_CLAIMS_SINCE);
-        if self.upgraded_entries > ENTRIES_BEFORE_UPGRADE {
-            self.cover(entry);
-        }
+        self.cover(entry);
         Ok(())
     }
 

@@ -3,15 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use lease::{EventKind, LOCKS_SINCE, Outcome, Time, Token};
+use lease::{EventKind, Outcome, Time, Token};
 
 use super::{CheckResult, CommittedEntry};
 
 #[derive(Default)]
 pub(crate) struct StableGrants {
-    /// The start of each current grant that was made after the upgrade.
+    /// The start of each current grant.
     starts: BTreeMap<Token, Time>,
-    is_upgraded: bool,
 }
 
 impl StableGrants {
@@ -25,14 +24,11 @@ impl StableGrants {
         }
         for event in &entry.applied.events {
             match &event.what {
-                EventKind::Granted { token, .. } if self.is_upgraded => {
-                    _ = self.starts.insert(*token, entry.table.now())
-                }
+                EventKind::Granted { token, .. } => _ = self.starts.insert(*token, entry.table.now()),
                 EventKind::Ended { end, .. } => _ = self.starts.remove(&end.token),
                 _ => {}
             }
         }
-        self.is_upgraded = entry.table.settings().cluster_version >= LOCKS_SINCE;
         for (token, start) in &self.starts {
             let since = entry.table.grant(*token).and_then(|(_, grant)| grant.since);
             if since != Some(*start) {

@@ -13,7 +13,7 @@ const RETURN_WITHIN: u64 = 25 * SECOND;
 impl World {
     pub(super) fn prepare_jobs(&mut self) {
         self.keys = NIGHTLY_LEASES;
-        self.first_version = workload::pick_jobs_version(&mut self.rng);
+        self.first_version = workload::pick_version(&mut self.rng);
         self.invariants.skips_cooldowns = true;
         self.interval_ms = TICK_MS;
         self.faults_end += 3 * SECOND;

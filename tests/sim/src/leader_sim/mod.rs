@@ -55,7 +55,7 @@ pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     run_workload(Workload::Basic, FaultMix::Harsh, seed, trace)
 }
 
-/// Runs one seed with the requests of cluster version 3.
+/// Runs one seed with pools, sets and cooldowns.
 pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     run_workload(Workload::Locks, FaultMix::Harsh, seed, trace)
 }
@@ -223,7 +223,7 @@ impl World {
             fault_mix,
             awaited_until: 0,
             unsettled_until: 0,
-            first_version: 0,
+            first_version: lease::CLUSTER_VERSION_KNOWN,
             keys: 0..rng.pick(&[1, 1, 2, 3]),
             leases: Leases::new(),
             network: Network {
@@ -253,7 +253,7 @@ impl World {
         };
         if workload.has_locks() {
             world.keys = workload::pick_leases(&mut world.rng);
-            world.first_version = workload::pick_version(&mut world.rng, workload);
+            world.first_version = workload::pick_version(&mut world.rng);
             world.interval_ms /= 2;
             // The liveness checks start only after the recovery from the last fault.
             world.faults_end += 2 * SECOND;

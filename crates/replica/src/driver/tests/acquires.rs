@@ -25,8 +25,6 @@ struct ManualEngine {
     leads: bool,
     /// The leader while this member does not lead.
     follows: Option<u64>,
-    /// That leader's response to every request. Without one, it is dead.
-    response: Option<Vec<u8>>,
 }
 
 impl Engine for ManualEngine {
@@ -57,7 +55,7 @@ impl Engine for ManualEngine {
     }
 
     fn ask(&self, _: u64, _: Vec<u8>, _: Duration) -> ResponseFuture {
-        Box::pin(ready(self.response.clone().ok_or_else(|| SendError::unanswered("the leader is dead"))))
+        Box::pin(ready(Err(SendError::unanswered("the leader is dead"))))
     }
 
     fn drains(&self) -> bool {
@@ -90,7 +88,7 @@ struct Rig {
 impl Rig {
     fn new(leads: bool) -> (Rig, Arc<ManualClock>) {
         let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
-        let table = Table::new(0);
+        let table = initialized_table();
         let shared = Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, table, Window::default()));
         let engine = ManualEngine { leads, ..ManualEngine::default() };
         let proposals = Arc::clone(&engine.proposals);

@@ -29,7 +29,7 @@ pub(super) fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
             let (why, retry_after) = match why {
                 Unavailable::Overloaded { retry_after } => (0, *retry_after),
                 Unavailable::NoLeader => (1, Ttl::ZERO),
-                // Older versions do not know `Unanswered`, and a leader never reports it.
+                // A leader never reports `Unanswered`.
                 Unavailable::Behind | Unavailable::Unanswered => (2, Ttl::ZERO),
                 Unavailable::Stopping => (3, Ttl::ZERO),
                 Unavailable::DiskFull => (4, Ttl::ZERO),

@@ -103,8 +103,6 @@ fn put_member(member: &MemberView, to: &mut Vec<u8>) {
     put_u64(member.id, to);
     put_text(&member.address, to);
     to.push(u8::from(member.is_voter));
-    // Older versions know only the lowest bit. Draining is refused while any member runs such a
-    // version.
     to.push(u8::from(member.leads) | u8::from(member.drains) << 1);
     put_option(member.lacks.as_ref(), to, |lacks, to| put_u64(*lacks, to));
     put_option(member.heard_ago.as_ref(), to, |ago, to| put_u64(ago.as_nanos(), to));

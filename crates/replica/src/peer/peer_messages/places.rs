@@ -1,13 +1,9 @@
 //! Encodes the messages about the places of absent waiters.
 //!
-//! A member closes the connection on a frame that it cannot decode. These messages therefore have
-//! the form of older ones, with values that an older member ignores. They work at every cluster
-//! version.
-//!
-//! | message | sent as | an older member |
-//! |---|---|---|
-//! | handover | a sync request for the term 2^64 - 1, with a join for each place | leads no such term, and rejects the request |
-//! | keeps its place | the change "left", with bit 63 of the id set | knows no such id |
+//! | message | sent as |
+//! |---|---|
+//! | handover | a sync request for the term 2^64 - 1, with a join for each place |
+//! | keeps its place | the change "left", with bit 63 of the id set |
 //!
 //! In both, bit 62 of the id is set if the waiter is awaited. The lower bits are the acquire's id
 //! or, in a handover, the rest of the retention in nanoseconds.

@@ -10,12 +10,7 @@ fn listener(registered: SocketAddr) -> Member {
 
 async fn call(member: &Member, process: ProcessId) -> stream::Stream {
     let mut stream: stream::Stream = Box::new(member.raw().await);
-    if process == ProcessId::OLD {
-        stream.write_all(&CallerHello { versions: V2, caller: ME, target: 2 }.encode()).await.unwrap();
-        stream.read_exact(&mut [0; 34]).await.unwrap();
-    } else {
-        hello::call(&mut stream, ME, process, 2).await.unwrap();
-    }
+    hello::call(&mut stream, ME, process, 2).await.unwrap();
     stream
 }
 
@@ -26,16 +21,14 @@ async fn is_served(stream: &mut stream::Stream) -> bool {
 #[tokio::test]
 async fn process_at_the_registered_address_wins_in_either_order() {
     let registered = Member::start_as(ME, Security::Plain);
-    for clone in [CLONE, ProcessId::OLD] {
-        let member = listener(registered.address);
-        let mut first = call(&member, clone).await;
-        assert!(is_served(&mut first).await);
-        let mut original = call(&member, ProcessId::own()).await;
-        assert!(is_served(&mut original).await);
-        assert!(!is_served(&mut call(&member, clone).await).await);
-        assert!(!is_served(&mut first).await);
-        assert!(is_served(&mut original).await);
-    }
+    let member = listener(registered.address);
+    let mut first = call(&member, CLONE).await;
+    assert!(is_served(&mut first).await);
+    let mut original = call(&member, ProcessId::own()).await;
+    assert!(is_served(&mut original).await);
+    assert!(!is_served(&mut call(&member, CLONE).await).await);
+    assert!(!is_served(&mut first).await);
+    assert!(is_served(&mut original).await);
     assert_eq!(*registered.connections.borrow(), 0, "the checks replace no connection");
 }
 

@@ -31,11 +31,12 @@ use super::listener::overflow;
 use super::origin::{self, AllowedHosts};
 use crate::config::Config;
 use crate::connection_limit::Permit;
+use crate::service::Service;
 use client_urls::ClientUrls;
 use health::HealthNotices;
 use service::EtcdService;
 
-/// The prefixes of the paths that are served beyond the connection limit.
+/// The prefixes of the paths that are served beyond the connection limit, and before the migration.
 const PROBES: [&str; 5] = ["/health", "/livez", "/readyz", "/grpc.health.v1.Health/Check", "/version"];
 /// gRPC's status codes.
 const PERMISSION_DENIED: u8 = 7;
@@ -61,24 +62,33 @@ pub(crate) fn router(
     );
     let names = AllowedHosts::of(address, has_tls);
     etcd::router(Arc::new(service))
-        .layer(from_fn_with_state(names, guard))
+        .layer(from_fn_with_state((names, Arc::clone(&protocols.service)), guard))
         // The client port's router serves this path, so that both ports have the same access rules.
         .route("/metrics", any_service(super::router(protocols.clone(), names)))
 }
 
-/// Middleware that rejects cross-site requests, and requests beyond the connection limit.
-async fn guard(State(names): State<AllowedHosts>, request: Request, next: Next) -> Response {
+/// Middleware that rejects cross-site requests, requests beyond the connection limit, and requests
+/// before the data is migrated.
+async fn guard(
+    State((names, service)): State<(AllowedHosts, Arc<Service>)>,
+    request: Request,
+    next: Next,
+) -> Response {
     // Browsers do not speak HTTP/2 without TLS, so it needs no defence against DNS rebinding. gRPC
     // clients with several endpoints may send an authority that names none of them.
     let names = if request.version() == Version::HTTP_2 { AllowedHosts::Any } else { names };
     if let Err(message) = origin::check(names, request.uri(), request.headers()) {
         return rejection(StatusCode::FORBIDDEN, PERMISSION_DENIED, &message);
     }
+    let is_probe = PROBES.iter().any(|probe| request.uri().path().starts_with(probe));
     if let Some(limit) = request.extensions().get::<Arc<Permit>>().and_then(|permit| permit.beyond())
-        && !PROBES.iter().any(|probe| request.uri().path().starts_with(probe))
+        && !is_probe
     {
         overflow::log_rejection(request.extensions().get::<ConnectionInfo>().map(|it| it.peer), limit);
         return rejection(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, &overflow::full(limit).message);
+    }
+    if !is_probe && let Err(problem) = service.migration.admit().await {
+        return rejection(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, &problem.message);
     }
     next.run(request).await
 }

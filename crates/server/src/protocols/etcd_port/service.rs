@@ -194,8 +194,7 @@ impl etcd::Service for EtcdService {
     }
 
     fn is_ready(&self) -> bool {
-        why_not(self.service.is_stopping(), &self.service.status()).is_none()
-            && self.monitor.expired_port().is_none()
+        why_not(&self.service, &self.service.status()).is_none() && self.monitor.expired_port().is_none()
     }
 
     fn count_call(&self, method: &'static str, code: i32) {

@@ -12,6 +12,7 @@ use crate::identity::{Operation, Scope, authorize};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::authenticate_locally;
 use crate::protocols::reply::Json;
+use crate::service::Service;
 use crate::tls::Expiry;
 
 /// The process is alive.
@@ -78,12 +79,12 @@ pub(super) async fn healthz() -> Response {
 pub(super) async fn readyz(State(protocols): State<RouterState>, request: Request) -> Response {
     let (service, caller) = (&protocols.service, authenticate_locally(&protocols.service, &request));
     let status = service.status();
-    // As in a drain, open connections are still served. Released clients would reject a new code.
+    // As in a drain, open connections are still served.
     let expired = protocols.monitor.expired_port().map(|Expiry { port, kind, .. }| {
         let what = if kind == "ca" { "CA" } else { "certificate" };
         Problem::new(Code::Draining, format!("not ready: the {port} port's {what} has expired; renew it"))
     });
-    match (expired.or_else(|| why_not(service.is_stopping(), &status)), caller) {
+    match (expired.or_else(|| why_not(service, &status)), caller) {
         (Some(mut why), caller) => {
             if let Some(error) = protocols.monitor.store_error() {
                 why.message = format!("{}. The last check of the database failed: {error}", why.message);
@@ -114,9 +115,12 @@ pub(crate) fn drains(member: u64) -> String {
 }
 
 /// Why the member is not ready, if it is not.
-pub(in crate::protocols) fn why_not(stopping: bool, status: &replica::Status) -> Option<Problem> {
-    if stopping {
+pub(in crate::protocols) fn why_not(service: &Service, status: &replica::Status) -> Option<Problem> {
+    if service.is_stopping() {
         return Some(Problem::new(Code::Stopping, "not ready: the member is stopping"));
+    }
+    if let (None, Some(problem)) = (status.trouble, service.migration.problem()) {
+        return Some(problem);
     }
     let trouble = status.trouble.or((!status.serving).then_some(Unavailable::NoLeader));
     let Some(trouble) = trouble else {

@@ -46,8 +46,7 @@ pub(super) async fn claim(context: RequestContext, Body(claim): Body<AnyClaim>) 
 
 /// Move a grant's deadline to at least its ttl from now.
 ///
-/// The request header `Tenure-Patience-Ms` sets the default of `patience_ms`. Older members ignore
-/// that header, but refuse the field.
+/// The request header `Tenure-Patience-Ms` sets the default of `patience_ms`.
 #[utoipa::path(
     post, path = "/v1/extend", tag = "leases", request_body = Extend,
     responses(

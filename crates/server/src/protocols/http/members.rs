@@ -35,7 +35,7 @@ pub(super) async fn change(context: RequestContext, Body(change): Body<ChangeMem
     answer(&context, Call::Members(change)).await
 }
 
-/// Raise the cluster version. Older programs cannot be members afterwards.
+/// Raise the cluster version now. This rules out a rollback to the previous release.
 #[utoipa::path(
     post, path = "/v1/upgrade", tag = "operator", request_body = Upgrade,
     responses(

@@ -130,6 +130,6 @@ pub(crate) async fn answer_queries(
 
 pub(super) async fn own_report(protocols: &RouterState) -> (Sample, SelfReport) {
     let sample = protocols.monitor.sample(protocols.sessions.count()).await;
-    let report = SelfReport::new(&sample, why_not(protocols.service.is_stopping(), &sample.status));
+    let report = SelfReport::new(&sample, why_not(&protocols.service, &sample.status));
     (sample, report)
 }

@@ -52,7 +52,7 @@ impl Directory {
         let address = |member: &replica::MemberView| {
             let (peer_host, _) = member.address.rsplit_once(':')?;
             let Some(answer) = answers.get(&member.id) else {
-                // It is down, or of an earlier version. Juju's controllers all have the same port.
+                // It is down. Juju's controllers all have the same port.
                 return Some(format!("{peer_host}:{}", self.own.of(port)?.port()));
             };
             let bound = answer.as_ref()?.of(port)?;

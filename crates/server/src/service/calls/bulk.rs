@@ -59,7 +59,7 @@ pub(in crate::service) fn begin(
             Err(problem) => responder.reject(problem),
         }
     }
-    service.send_proposals(proposals);
+    service.backend.propose_all(proposals);
 }
 
 impl Service {

@@ -16,7 +16,6 @@ use lease::{Holder, Instance, LeaseView, Table};
 
 use crate::identity::{Caller, Operation, Scope, authorize};
 use crate::service::{Service, parse};
-use crate::spelling::is_same;
 
 /// The instance of all holders that are identified by name. Other instances are random 64-bit
 /// numbers.
@@ -63,7 +62,7 @@ impl Service {
         let holder = parse::holder(holder).ok()?;
         let mut seen = None;
         self.backend.peek(&mut |table, _| {
-            seen = self.legacy.keys.get(table, &key).and_then(|lease| OwnGrant::of(table, &lease, &holder))
+            seen = table.get(&key).and_then(|lease| OwnGrant::of(table, &lease, &holder))
         });
         seen
     }
@@ -94,13 +93,12 @@ enum OwnGrant {
 
 impl OwnGrant {
     fn of(table: &Table, lease: &LeaseView, holder: &Holder) -> Option<OwnGrant> {
-        let is_it = |other: &Holder| is_same(other.as_str(), holder.as_str());
-        if let Some(grant) = lease.grant.as_ref().filter(|it| is_it(&it.holder) && it.instance.0 == BY_NAME) {
+        if let Some(grant) =
+            lease.grant.as_ref().filter(|it| it.holder == *holder && it.instance.0 == BY_NAME)
+        {
             return Some(OwnGrant::Held { token: grant.token.as_u64() });
         }
-        // The last end may have another spelling of the holder.
-        let last = lease.last_end.as_ref().filter(|end| is_it(&end.holder) && end.instance.0 == BY_NAME);
-        let seq = table.ended_seq(&lease.key, holder, Instance(BY_NAME)).max(last.map(|end| end.seq))?;
+        let seq = table.ended_seq(&lease.key, holder, Instance(BY_NAME))?;
         Some(OwnGrant::Ended { seq: seq.0 })
     }
 }
@@ -183,7 +181,6 @@ mod tests {
     #[test]
     fn holders_can_take_turns() {
         let bench = Bench::new();
-        bench.fake.upgrade();
         for holder in ["mysql/0", "mysql/1"].repeat(3) {
             let reply = bench.ask(bench.call(holder));
             assert!(matches!(reply, Reply::Granted(_)), "{holder}: {reply:?}");

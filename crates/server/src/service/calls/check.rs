@@ -11,7 +11,6 @@ use lease::{GrantOwner, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;
 use crate::identity::{self, Caller, Scope, authorize};
-use crate::service::legacy_spelling::legacy_keys;
 use crate::service::{CallResult, CheckFailure, LeaseAction, LeaseRequest, Responder, Service, parse};
 
 impl Service {
@@ -20,12 +19,9 @@ impl Service {
             Ok(key) => key,
             Err(problem) => return responder.reject(problem),
         };
-        let (caller, known) = (Arc::clone(caller), Arc::clone(&self.legacy.keys));
+        let caller = Arc::clone(caller);
         self.read(LINEARIZABLE, responder, move |table, at| {
             let token = Token::from_u64(check.token);
-            let key = legacy_keys::key_of(table, &key, token)
-                .or_else(|| known.get(table, &key).map(|lease| lease.key))
-                .unwrap_or(key);
             let found = checked(table, &key, token, |other| may_see(&caller, other)).map(Box::new);
             let request =
                 LeaseRequest::of(check.namespace, check.name, LeaseAction::Check(token)).seen_by(&caller);

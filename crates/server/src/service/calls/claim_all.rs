@@ -28,10 +28,8 @@ impl Service {
         let ClaimAll { namespace, names, .. } = claim;
         let reply =
             Box::new(move |answer| responder.respond(CallResult::ClaimedAll { namespace, names, answer }));
-        self.send_proposal(Proposal {
-            credential: caller.credential(),
-            ..Proposal::new(command, deadline, reply)
-        });
+        self.backend
+            .propose(Proposal { credential: caller.credential(), ..Proposal::new(command, deadline, reply) });
     }
 
     /// Authorizes the claim of each lease, and starts its audit entry.

@@ -48,7 +48,6 @@ impl Service {
         }
         let permit = self.permit_write(caller, namespace.as_str(), &write)?;
         let Write { command, expected_grant, deadline, patience } = write;
-        // The names of etcd's leases have one spelling, so `LegacySpelling` is not needed.
         self.backend.propose(Proposal {
             command,
             expected_grant,

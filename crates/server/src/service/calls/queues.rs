@@ -12,7 +12,6 @@ use serde::de::DeserializeOwned;
 
 use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{Caller, Operation, Scope};
-use crate::metrics::QueryError;
 use crate::service::peer_query::{PeerQuery, QueuesQuery, admit};
 use crate::service::replies::{page, unavailable};
 use crate::service::{Service, parse, rights};
@@ -79,8 +78,10 @@ impl Service {
         }
         let _query = admit(limit)?;
         self.peers.query(leader, query).await.unwrap_or_else(|error| {
-            let code = if matches!(error, QueryError::Unsupported) { Code::NotFound } else { Code::NoLeader };
-            Err(Problem::new(code, format!("the queue is at the leader, member {leader}, but {error}")))
+            Err(Problem::new(
+                Code::NoLeader,
+                format!("the queue is at the leader, member {leader}, but {error}"),
+            ))
         })
     }
 
@@ -95,7 +96,7 @@ impl Service {
         let (mut grant, mut held, mut now) = (None, Vec::new(), Time::ZERO);
         self.backend.peek(&mut |table, at| {
             now = at.now;
-            grant = self.legacy.keys.get(table, &key).and_then(|lease| lease.grant);
+            grant = table.get(&key).and_then(|lease| lease.grant);
             if pool_view.is_some() || may_be_pool(table, &key) {
                 held = held_slots(table, &key, POOL_SLOTS_MAX).collect();
             }
@@ -145,7 +146,7 @@ impl Service {
         let (held, holder) = match view.slots {
             Some(slots) => (held_slots(table, &view.key, slots).count() as u64, None),
             None => {
-                let grant = self.legacy.keys.get(table, &view.key).and_then(|lease| lease.grant);
+                let grant = table.get(&view.key).and_then(|lease| lease.grant);
                 (u64::from(grant.is_some()), grant.map(|grant| grant.holder.as_str().to_owned()))
             }
         };

@@ -9,7 +9,7 @@ use replica::{Read, Reading, Unavailable};
 use super::keys::{keys_of, shows_keys};
 use crate::identity::Caller;
 use crate::service::replies::page;
-use crate::service::search::Found;
+use crate::service::search::{self, Found};
 use crate::service::{CallResult, Responder, Service, parse, rights};
 
 /// The `stale` argument of a linearizable read.
@@ -17,10 +17,9 @@ pub(in crate::service) const LINEARIZABLE: bool = false;
 
 impl Service {
     pub(in crate::service) fn get(&self, caller: &Caller, get: &api::wire::Get, responder: impl Responder) {
-        let stored = Arc::clone(&self.legacy.keys);
         match parse::key(&get.namespace, &get.name).map(|key| (shows_keys(caller, &key), key)) {
             Ok((with_keys, key)) => self.read(get.stale, responder, move |table, at| {
-                let view = stored.get(table, &key).map(Box::new);
+                let view = table.get(&key).map(Box::new);
                 let release_cooldown_max = table.settings().release_cooldown_max(&key.namespace);
                 let grant = view.as_ref().and_then(|view| view.grant.as_ref()).filter(|_| with_keys);
                 let keys = grant.and_then(|grant| keys_of(table, &key.namespace, grant.token));
@@ -42,13 +41,12 @@ impl Service {
             let after = list.after.as_deref().map(page::parse).transpose()?;
             Ok((rights::visible(caller, filter), after, page::limit(list.limit)?))
         };
-        let stored = Arc::clone(&self.legacy.keys);
         match request() {
             Ok((filter, after, limit)) => self.search(
                 list.stale,
                 responder,
                 // One extra lease shows whether there is a next page.
-                move |table| stored.list(table, filter, after, limit + 1),
+                move |table| search::list(table, filter, after, limit + 1),
                 move |views, at| CallResult::Page { views, limit, at },
             ),
             Err(problem) => responder.reject(problem),
@@ -61,14 +59,13 @@ impl Service {
         count: &api::wire::Count,
         responder: impl Responder,
     ) {
-        let stored = Arc::clone(&self.legacy.keys);
         match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref())
             .map(|filter| rights::visible(caller, filter))
         {
             Ok(filter) => self.search(
                 count.stale,
                 responder,
-                move |table| stored.count(table, filter),
+                move |table| search::count(table, filter),
                 |held, at| CallResult::Counted { held, at },
             ),
             Err(problem) => responder.reject(problem),
@@ -86,14 +83,13 @@ impl Service {
             let name = history.name.as_deref().map(parse::name).transpose()?;
             Ok((namespace, name, page::newest(history.limit)?))
         };
-        let stored = Arc::clone(&self.legacy.keys);
         let principal = Arc::clone(&caller.principal);
         match request() {
             Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| {
                 // The caller's own ends can be anywhere in the namespace's history.
                 let is_filtered = name.is_none() && principal.roots().is_some();
                 let read = if is_filtered { HISTORY_MAX } else { limit };
-                let mut ends = stored.history(table, &namespace, name.as_ref(), read);
+                let mut ends = table.history(&namespace, name.as_ref(), read);
                 ends.retain(|(key, _)| principal.sees(key.name.as_str()));
                 ends.truncate(limit);
                 CallResult::Ends { holds: table.hold_times(&namespace, &ends), ends, at }
@@ -148,17 +144,11 @@ impl Service {
     ) {
         // Take the age before reading, so that the state is never older than reported.
         let from = stale.then(|| self.stale());
-        let known = Arc::clone(&self.legacy.keys);
         self.backend.read(Read {
             stale,
             deadline: DEADLINE_DEFAULT,
             reply: Box::new(move |table| match table {
-                Ok((table, at)) => {
-                    if !stale {
-                        known.load(table);
-                    }
-                    look(table, at, ReadResponder { from, inner: responder });
-                }
+                Ok((table, at)) => look(table, at, ReadResponder { from, inner: responder }),
                 Err(why) => responder.respond(CallResult::Unavailable(why)),
             }),
         });

@@ -1,26 +1,25 @@
-//! Changes the replicated settings (tokens and namespaces) by compare-and-set.
+//! Changes the replicated settings by compare-and-set.
 //!
 //! ```text
-//! read ─▶ do all members support it? ─▶ set if the version is unchanged ─▶ read again, respond
-//!   ▲     (only if the change needs a        │ version conflict
-//!   │      newer cluster version)            │
-//!   └────────────────────────────────────────┘
+//! read ─▶ set if the version is unchanged ─▶ read again, respond
+//!   ▲         │ version conflict
+//!   └─────────┘
 //! ```
 
 use std::sync::Arc;
 
+use api::calls::Reply;
 use api::wire::{Code, Problem};
 use lease::batches::Command;
-use lease::{Change, CredentialId, Outcome, Refusal, Settings, Ttl};
-use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, ReplyFn, Unavailable};
+use lease::{Change, CredentialId, DEADLINE_DEFAULT, Outcome, Refusal, Settings, Ttl};
+use replica::{Answer, Proposal, Read, ReplyFn, Unavailable};
 use tokio::sync::oneshot::{self, error::RecvError};
 
 use super::inline_task;
 use crate::metrics::limit_remedy;
-use crate::service::backend::MembershipResult;
 use crate::service::replies::refusals::token_revoked;
 use crate::service::replies::unavailable;
-use crate::service::{Backend, CallResult, Responder};
+use crate::service::{Backend, CallResult, Responder, Service, unanswered};
 
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
@@ -36,8 +35,6 @@ pub(in crate::service) struct SettingsUpdate {
     pub(in crate::service) changes: ChangesFn,
     /// The token that authorized the change.
     pub(in crate::service) credential: Option<CredentialId>,
-    /// The cluster version that the change requires.
-    pub(in crate::service) since: u32,
     pub(in crate::service) view: ViewFn,
     pub(in crate::service) deadline: Ttl,
 }
@@ -45,7 +42,31 @@ pub(in crate::service) struct SettingsUpdate {
 /// What an update must do, given the current settings.
 enum Plan {
     Respond(Box<CallResult>),
-    Set { version: u64, cluster_version: u32, changes: Vec<Change> },
+    Set { version: u64, changes: Vec<Change> },
+}
+
+impl Service {
+    /// Applies a change on the server's own behalf. The local state then has it.
+    pub(in crate::service) async fn change_settings(
+        &self,
+        credential: Option<CredentialId>,
+        changes: ChangesFn,
+    ) -> Result<(), Problem> {
+        let (sender, result) = oneshot::channel();
+        let update = SettingsUpdate {
+            backend: Arc::clone(&self.backend),
+            changes,
+            credential,
+            // Only a failure is of interest.
+            view: |_| CallResult::Tokens(Arc::default()),
+            deadline: DEADLINE_DEFAULT,
+        };
+        update.begin(sender);
+        match self.reply_of(result.await.map_err(|_| unanswered(true))?) {
+            Reply::Error(problem) => Err(problem),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl SettingsUpdate {
@@ -63,17 +84,11 @@ impl SettingsUpdate {
     async fn run(self: Arc<Self>) -> Result<CallResult, RecvError> {
         for _ in 0..TRIES {
             let update = Arc::clone(&self);
-            let (version, cluster_version, mut changes) = match self.read(move |it| update.plan(it)).await? {
-                Ok(Plan::Set { version, cluster_version, changes }) => (version, cluster_version, changes),
+            let (version, changes) = match self.read(move |it| update.plan(it)).await? {
+                Ok(Plan::Set { version, changes }) => (version, changes),
                 Ok(Plan::Respond(result)) => return Ok(*result),
                 Err(why) => return Ok(CallResult::Unavailable(why)),
             };
-            if cluster_version < self.since {
-                if let Err(error) = self.require_version().await? {
-                    return Ok(unsupported(error));
-                }
-                changes.insert(0, Change::ClusterVersion(self.since));
-            }
             match self.propose(Command::Set { version, changes }).await? {
                 Answer::Decided { outcome: Outcome::Set { .. }, .. } => {
                     // The change is already applied. If this read fails, report `unknown`, because
@@ -89,9 +104,8 @@ impl SettingsUpdate {
     }
 
     fn plan(&self, settings: &Settings) -> Plan {
-        let Settings { version, cluster_version, .. } = *settings;
         match (self.changes)(settings) {
-            Ok(Some(changes)) => Plan::Set { version, cluster_version, changes },
+            Ok(Some(changes)) => Plan::Set { version: settings.version, changes },
             // The read was linearizable, so these settings are current.
             Ok(None) => Plan::Respond(Box::new((self.view)(settings))),
             Err(problem) => Plan::Respond(Box::new(CallResult::refused(problem))),
@@ -111,13 +125,6 @@ impl SettingsUpdate {
         result.await
     }
 
-    /// Asks the leader whether all members support the change.
-    async fn require_version(&self) -> Result<MembershipResult, RecvError> {
-        let (reply, result) = reply_channel();
-        self.backend.change_members(None, MemberChange::Knows(self.since), self.deadline, reply);
-        result.await
-    }
-
     async fn propose(&self, command: Command) -> Result<Answer, RecvError> {
         let (reply, answer) = reply_channel();
         let proposal = Proposal::new(command, self.deadline, reply);
@@ -129,20 +136,6 @@ impl SettingsUpdate {
 fn reply_channel<T: Send + 'static>() -> (ReplyFn<T>, oneshot::Receiver<T>) {
     let (sender, receiver) = oneshot::channel();
     (Box::new(move |value| drop(sender.send(value))), receiver)
-}
-
-/// The result if the members' support for a change is not confirmed.
-fn unsupported(error: MemberChangeError) -> CallResult {
-    CallResult::refused(match error {
-        MemberChangeError::Refused(why) => Problem::new(Code::Members, why),
-        MemberChangeError::Unauthenticated => token_revoked(),
-        MemberChangeError::NoLeader => return CallResult::Unavailable(Unavailable::NoLeader),
-        MemberChangeError::Unknown => {
-            let message = "the leader did not confirm that all members support this change. Nothing was \
-                 changed; check that all members run this member's version, then retry";
-            Problem::new(Code::Members, message)
-        }
-    })
 }
 
 /// The result of a proposal that is not known to be applied.

@@ -9,13 +9,10 @@
 //! A client that gets `still_held` assumes that the holder is doing the work. A free lease must
 //! therefore never be reported as held.
 
-use std::sync::Arc;
-
 use api::wire::{Code, Problem};
 use lease::{Key, LeaseView, Quoted, Revision, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
-use crate::service::legacy_spelling::legacy_keys::LegacyKeys;
 use crate::service::replies::refusals::lease_named;
 use crate::service::replies::unavailable::unavailable;
 use crate::service::{CallResult, Responder, Service, retry_after_ms};
@@ -58,9 +55,9 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 }
 
 /// The error for a timed-out acquire of a slot.
-fn pool(key: &Key, slots: u32, table: &Table, known: &LegacyKeys, at: Reading) -> Problem {
+fn pool(key: &Key, slots: u32, table: &Table, at: Reading) -> Problem {
     let mut keys = (0..slots).filter_map(|slot| key.pool_slot(slot));
-    if let Some(free) = keys.find(|slot| table.is_free(slot) && is_free(known.get(table, slot).as_ref())) {
+    if let Some(free) = keys.find(|slot| table.is_free(slot)) {
         return undecided(&free, at);
     }
     still_held(key, None, at, |lease, _| {
@@ -79,10 +76,9 @@ impl Service {
         at: Reading,
         responder: impl Responder,
     ) {
-        let known = Arc::clone(&self.legacy.keys);
         let explain = move |table: &Table, at| match slots {
-            Some(slots) => pool(&key, slots, table, &known, at),
-            None => acquire(&key, known.get(table, &key), at),
+            Some(slots) => pool(&key, slots, table, at),
+            None => acquire(&key, table.get(&key), at),
         };
         let mut problem = None;
         self.backend

@@ -5,15 +5,11 @@
 use std::sync::Arc;
 
 use api::wire::{ChangeTokens, Code, CreateToken, Problem, TokenChange};
-use lease::{
-    CREDENTIAL_HISTORY_SINCE, CREDENTIALS_SINCE, Change, Credential, CredentialId, LOCKS_SINCE, Name, Quoted,
-    Role, SecretHash, Settings, Ttl,
-};
+use lease::{Change, Credential, CredentialId, Name, Quoted, Role, SecretHash, Settings, Ttl};
 
 use super::settings::{SettingsUpdate, show};
 use crate::os::clock::wall_millis;
 use crate::service::calendars::lock;
-use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
 
 /// The longest delay after which a repeated create still counts as a retry: a few request
@@ -74,23 +70,16 @@ impl Service {
         deadline: Ttl,
         responder: impl Responder,
     ) {
-        let since = wanted.since();
         // Any other token keeps the first one out for good, so a creation must not overtake it.
         let first = lock(&self.first_token).clone().filter(|_| matches!(wanted, CredentialChange::Put(..)));
         SettingsUpdate {
             backend: Arc::clone(&self.backend),
             changes: Box::new(move |settings| {
-                // From version 3 on, a higher version prevents a rollback, so only an explicit
-                // upgrade raises it.
-                if since >= LOCKS_SINCE && settings.cluster_version < since {
-                    return Err(version_too_low(since, settings.cluster_version));
-                }
                 let Some(own) = wanted.changes(settings)? else { return Ok(None) };
                 let earlier = first.as_ref().map_or(Ok(None), |first| first.changes(settings))?;
                 Ok(Some([earlier.unwrap_or_default(), own].concat()))
             }),
             credential,
-            since,
             view,
             deadline,
         }
@@ -99,16 +88,6 @@ impl Service {
 }
 
 impl CredentialChange {
-    /// The cluster version that the change requires.
-    fn since(&self) -> u32 {
-        match self {
-            CredentialChange::Put(_, credential) | CredentialChange::First(_, credential) => {
-                credential.role.since()
-            }
-            CredentialChange::Revoked(_) | CredentialChange::Gone(..) => CREDENTIALS_SINCE,
-        }
-    }
-
     /// The settings changes needed; `None` if the change is already applied.
     fn changes(&self, settings: &Settings) -> Result<Option<Vec<Change>>, Problem> {
         let present = &settings.credentials;
@@ -124,7 +103,7 @@ impl CredentialChange {
                 },
                 None => {
                     let mut changes = settings.credentials_to_reclaim(wall_millis() / 1_000);
-                    changes.push(creation(settings, *id, credential));
+                    changes.push(creation(*id, credential));
                     return Ok(Some(changes));
                 }
             },
@@ -154,10 +133,8 @@ impl CredentialChange {
     }
 }
 
-/// Stores a new credential, with its creation time if the cluster version allows that.
-fn creation(settings: &Settings, id: CredentialId, credential: &Credential) -> Change {
-    let created_ms = credential.created_ms.filter(|_| settings.cluster_version >= CREDENTIAL_HISTORY_SINCE);
-    Change::Credential(id, Some(Credential { created_ms, ..credential.clone() }))
+fn creation(id: CredentialId, credential: &Credential) -> Change {
+    Change::Credential(id, Some(credential.clone()))
 }
 
 /// Installs the first token, unless an operator may have revoked it or replaced it with other tokens.
@@ -173,12 +150,10 @@ fn first_token_changes(
     let present = &settings.credentials;
     let mut changes = Vec::new();
     if !present.contains_key(&id) && present.values().all(|it| it.audience != credential.audience) {
-        changes.push(creation(settings, id, credential));
+        changes.push(creation(id, credential));
     }
-    if settings.cluster_version >= CREDENTIAL_HISTORY_SINCE {
-        changes.push(Change::FirstToken(id));
-    }
-    (!changes.is_empty()).then_some(changes)
+    changes.push(Change::FirstToken(id));
+    Some(changes)
 }
 
 /// The first field in which the stored credential differs from the requested one, or `None` if the
@@ -331,6 +306,6 @@ mod tests {
         let settings = Settings { credentials, ..Settings::default() };
         let changes = put.changes(&settings).unwrap().unwrap();
         assert_eq!(changes.first(), Some(&Change::Credential(CredentialId(0), None)));
-        assert_eq!(changes.last(), Some(&creation(&settings, *id, new)));
+        assert_eq!(changes.last(), Some(&creation(*id, new)));
     }
 }

@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use api::calls::Reply;
-use api::wire::{Hello, Upgrade, Upgraded, Welcome};
-use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, Table};
-use replica::Read;
+use api::wire::{Code, Hello, Problem, Upgrade, Upgraded, Welcome};
+use lease::{CLUSTER_VERSION_KNOWN, Change, CredentialId, DEADLINE_DEFAULT, Table};
+use replica::{MemberChange, MemberChangeError, Read, Unavailable};
 
 use super::settings::SettingsUpdate;
 use crate::identity::Caller;
-use crate::service::replies::refusals::version_too_low;
+use crate::service::replies::refusals::{token_revoked, version_too_low};
 use crate::service::{CallResult, Responder, Service, parse};
 
 impl Service {
@@ -55,21 +55,43 @@ impl Service {
         upgrade: &Upgrade,
         responder: impl Responder,
     ) {
-        let since = upgrade.to.unwrap_or(CLUSTER_VERSION_KNOWN);
-        match parse::deadline(upgrade.deadline_ms) {
-            Ok(deadline) => SettingsUpdate {
-                backend: Arc::clone(&self.backend),
-                // The list is empty, because `SettingsUpdate` itself raises the cluster version.
-                changes: Box::new(move |settings| Ok((settings.cluster_version < since).then(Vec::new))),
-                credential,
-                since,
-                view: |settings| {
-                    CallResult::Reply(Reply::Upgraded(Upgraded { cluster_version: settings.cluster_version }))
-                },
-                deadline,
-            }
-            .begin(responder),
-            Err(problem) => responder.reject(problem),
+        let deadline = match parse::deadline(upgrade.deadline_ms) {
+            Ok(deadline) => deadline,
+            Err(problem) => return responder.reject(problem),
+        };
+        let to = upgrade.to.unwrap_or(CLUSTER_VERSION_KNOWN);
+        let update = SettingsUpdate {
+            backend: Arc::clone(&self.backend),
+            changes: Box::new(move |settings| {
+                Ok((settings.cluster_version < to).then(|| vec![Change::ClusterVersion(to)]))
+            }),
+            credential,
+            view: |settings| {
+                CallResult::Reply(Reply::Upgraded(Upgraded { cluster_version: settings.cluster_version }))
+            },
+            deadline,
+        };
+        if self.cluster_version() >= to {
+            return update.begin(responder);
         }
+        let reply = Box::new(move |checked| match checked {
+            Ok(_) => update.begin(responder),
+            Err(error) => responder.respond(unsupported(error)),
+        });
+        self.backend.change_members(None, MemberChange::Knows(to), deadline, reply);
     }
+}
+
+/// The result if the members' support for a version is not confirmed.
+fn unsupported(error: MemberChangeError) -> CallResult {
+    CallResult::refused(match error {
+        MemberChangeError::Refused(why) => Problem::new(Code::Members, why),
+        MemberChangeError::Unauthenticated => token_revoked(),
+        MemberChangeError::NoLeader => return CallResult::Unavailable(Unavailable::NoLeader),
+        MemberChangeError::Unknown => {
+            let message = "the leader did not confirm that all members support this version. Nothing was \
+                 changed; check that all members run this member's version, then retry";
+            Problem::new(Code::Members, message)
+        }
+    })
 }

@@ -6,19 +6,18 @@ use std::time::Duration;
 use api::wire::Problem;
 use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
 use replica::shares::Resource;
-use replica::{Absence, AcquireOptions, Answer, PoolRequest};
+use replica::{Absence, AcquireOptions, Answer, PoolRequest, WaitId};
 
 use super::timeouts;
 use crate::identity::{self, Caller, Scope};
 use crate::service::observation::ObservedAcquire;
-use crate::service::registration::{EndReason, Registration};
 use crate::service::responder::AuditedResponder;
 use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, rights, stopping};
 
 /// A handle to a pending wait or acquire.
 pub(crate) struct PendingWait {
     service: Arc<Service>,
-    registration: Registration,
+    id: WaitId,
     key: Key,
     what: WaitKind,
     observed: Option<Arc<ObservedAcquire>>,
@@ -79,15 +78,11 @@ impl Service {
             responder.respond(CallResult::Waited(waited));
         });
         let after = wait.after.map(Revision);
-        let registration = if self.legacy.may_affect_key(&key) {
-            self.legacy.wait(key.clone(), after, reply)
-        } else {
-            Registration::Begun(self.backend.wait(key.clone(), after, reply))
-        };
+        let id = self.backend.wait(key.clone(), after, reply);
         Ok((
             PendingWait {
                 service: Arc::clone(self),
-                registration,
+                id,
                 key,
                 what: WaitKind::Wait { after },
                 observed: None,
@@ -145,20 +140,9 @@ impl Service {
                 (answer, _) => responder.respond(CallResult::Answered { request, answer }),
             }
         };
-        let (credential, reply) = (caller.credential(), Box::new(reply));
-        let registration = match pool {
-            Some(pool) if self.legacy.may_affect_key(&key) => {
-                self.legacy.acquire_slot(credential, claim, pool, reply)
-            }
-            None if self.legacy.may_affect_acquire(&claim) => self.legacy.acquire(credential, claim, reply),
-            _ => Registration::Begun(self.backend.acquire(
-                credential,
-                claim,
-                AcquireOptions { pool, is_direct },
-                reply,
-            )),
-        };
-        Ok((PendingWait { service: Arc::clone(self), registration, key, what, observed }, timeout))
+        let options = AcquireOptions { pool, is_direct };
+        let id = self.backend.acquire(caller.credential(), claim, options, Box::new(reply));
+        Ok((PendingWait { service: Arc::clone(self), id, key, what, observed }, timeout))
     }
 
     /// Builds an error from this member's view of a lease.
@@ -168,7 +152,7 @@ impl Service {
         to_problem: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
     ) -> Problem {
         let mut problem = None;
-        self.backend.peek(&mut |table, at| problem = Some(to_problem(self.legacy.keys.get(table, key), at)));
+        self.backend.peek(&mut |table, at| problem = Some(to_problem(table.get(key), at)));
         problem.unwrap_or_else(|| to_problem(None, replica::Reading::default()))
     }
 }
@@ -177,25 +161,29 @@ impl PendingWait {
     /// Lets an acquire keep its queue position for a while, however it ends. Call it directly before
     /// ending the call.
     pub(crate) fn keep_place(&self, absence: Absence) {
-        if let (WaitKind::Acquire { can_return: true, .. }, Registration::Begun(id)) =
-            (self.what, &self.registration)
-        {
-            self.service.backend.keep_place(*id, absence);
+        if matches!(self.what, WaitKind::Acquire { can_return: true, .. }) {
+            self.service.backend.keep_place(self.id, absence);
         }
     }
 
     /// Cancels the call. An acquire loses its queue position unless that is kept, and its responder
     /// still gets a result.
     pub(crate) fn cancel(&self) {
-        let how = if self.is_acquire() { EndReason::GivenUp } else { EndReason::Cancelled };
-        self.registration.end(&*self.service.backend, how);
+        if self.is_acquire() {
+            self.service.backend.give_up(self.id);
+        } else {
+            self.service.backend.cancel(self.id);
+        }
     }
 
     /// Ends the call because its connection closed. An acquire keeps its queue position for a
     /// while, so that the client can resume.
     pub(crate) fn leave(&self) {
-        let how = if self.is_acquire() { EndReason::Disconnected } else { EndReason::Cancelled };
-        self.registration.end(&*self.service.backend, how);
+        if self.is_acquire() {
+            self.service.backend.leave(self.id);
+        } else {
+            self.service.backend.cancel(self.id);
+        }
         if let Some(observed) = &self.observed {
             observed.finish(&self.service, &self.key, None);
         }

@@ -13,11 +13,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::calls::Reply;
 use api::wire::{Code, InvitationChange, InvitationView, Invitees, Problem};
 use lease::{
-    Change, CredentialId, DEADLINE_DEFAULT, INVITATIONS_SINCE, Invitation, InvitationPurpose,
-    JOIN_TOKEN_LIFE_MAX, Settings,
+    Change, CredentialId, DEADLINE_DEFAULT, Invitation, InvitationPurpose, JOIN_TOKEN_LIFE_MAX, Settings,
 };
 use replica::{MemberChange, MemberView, is_address};
 use tokio::sync::oneshot;
@@ -25,10 +23,8 @@ use tokio::sync::oneshot;
 pub(crate) use rules::Applicant;
 use rules::{Roster, UNKNOWN};
 
-use super::calls::settings::SettingsUpdate;
-use super::replies::refusals::version_too_low;
 use super::replies::responses::member_change_failed;
-use super::{CallResult, Service, unanswered};
+use super::{Service, unanswered};
 use crate::identity::{
     AuditOutcome, CallPermit, Caller, Operation, Principal, Scope, Secret, Source, hash_of_hex,
 };
@@ -234,25 +230,8 @@ impl InvitationService {
         plan: impl Fn(&Settings) -> Result<Vec<Change>, String> + Send + Sync + 'static,
     ) -> Result<(), Problem> {
         let changes = move |settings: &Settings| {
-            if settings.cluster_version < INVITATIONS_SINCE {
-                return Err(version_too_low(INVITATIONS_SINCE, settings.cluster_version));
-            }
             Ok(Some(plan(settings).map_err(refused)?).filter(|changes| !changes.is_empty()))
         };
-        let (sender, result) = oneshot::channel();
-        let update = SettingsUpdate {
-            backend: Arc::clone(&self.service.backend),
-            changes: Box::new(changes),
-            credential,
-            since: INVITATIONS_SINCE,
-            // Only a failure is of interest.
-            view: |_| CallResult::Tokens(Arc::default()),
-            deadline: DEADLINE_DEFAULT,
-        };
-        update.begin(sender);
-        match self.service.reply_of(result.await.map_err(|_| unanswered(true))?) {
-            Reply::Error(problem) => Err(problem),
-            _ => Ok(()),
-        }
+        self.service.change_settings(credential, Box::new(changes)).await
     }
 }

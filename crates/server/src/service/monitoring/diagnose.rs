@@ -120,7 +120,7 @@ fn reachability(clock: Result<i64, QueryError>) -> Reachability {
     match clock {
         Ok(_) => Reachability::Reachable,
         Err(QueryError::Unreachable(cause)) => Reachability::Unreachable(cause),
-        Err(QueryError::Unsupported) => Reachability::Untested("it is too old for this test".to_owned()),
+        Err(error @ QueryError::Unsupported) => Reachability::Unreachable(error.to_string()),
     }
 }
 

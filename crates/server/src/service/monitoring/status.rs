@@ -50,6 +50,7 @@ impl Monitor {
             cluster: self.service.cluster,
             store,
             cluster_version,
+            postpones_upgrade: self.service.migration.policy.is_postponed,
             now,
             uptime: self.started.elapsed(),
             history: self.leadership.observe(status.leads),

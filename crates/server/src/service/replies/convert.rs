@@ -14,7 +14,6 @@ use replica::{MemberView, Reading};
 
 use super::page;
 use crate::service::{LeaseAction, LeaseRequest};
-use crate::spelling::composed;
 
 /// A page of at most `limit` leases. It has fewer if more might not fit into a frame.
 pub(in crate::service) fn page_of(mut views: Vec<LeaseView>, limit: usize, at: Reading) -> Page {
@@ -228,14 +227,9 @@ pub(in crate::service) fn namespaces_of(settings: &Settings) -> Namespaces {
             release_cooldown_ms_max: lowered_cooldown_ms(settings.release_cooldown_max(namespace)),
         }
     };
-    // Hide a legacy spelling if its normalized copy exists.
-    let is_shown = |namespace: &&&Namespace| {
-        let composed = composed(namespace.as_str());
-        composed == namespace.as_str() || !settings.namespaces.contains_key(&*composed)
-    };
     // A program that compares the list with its own must not find the marker, and reset it.
     let names = names.iter().filter(|name| name.as_str() != crate::metrics::BackupState::MARKER);
-    Namespaces { namespaces: names.filter(is_shown).map(view).collect() }
+    Namespaces { namespaces: names.map(view).collect() }
 }
 
 /// A namespace's limit for the cooldown of a release, if it is below the default.

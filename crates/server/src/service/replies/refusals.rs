@@ -88,14 +88,6 @@ pub(in crate::service) fn refused(
             );
             Problem::new(Code::Forbidden, message)
         }
-        // An older cluster forbids an app every revoke with `now`.
-        Refusal::ClusterVersion { needed, current } if matches!(request.action, LeaseAction::Revoke(_)) => {
-            let message = format!(
-                "an app may not revoke with `now` at cluster version {current}; from version {needed} on, it \
-                 may end the cooldown of a release. Ask an operator to revoke, or to run `tenure members upgrade`"
-            );
-            Problem::new(Code::Forbidden, message)
-        }
         Refusal::ClusterVersion { needed, current } => version_too_low(needed, current),
         Refusal::OneOf { refusal, .. } => refused(request, *refusal, at, random),
         Refusal::Late => late(),
@@ -176,16 +168,14 @@ fn done(lease: &str, remaining: Ttl, end: api::wire::End) -> Problem {
 pub(in crate::service) fn version_too_low(needed: u32, current: u32) -> Problem {
     let message = format!(
         "this needs cluster version {needed}, but the cluster is at version {current}. Nothing was done; \
-         upgrade the program on every member, then run `tenure members upgrade`"
+         upgrade the program on every member, and wait five minutes or run `tenure members upgrade`"
     );
     Problem::new(Code::Version, message)
 }
 
 fn lost(request: &LeaseRequest, end: Option<lease::End>, at: Reading) -> Problem {
     let (grant, lease) = (grant_label(request), lease_label(request));
-    let remedy = if request.needs_upgrade {
-        "ending its cooldown needs a higher cluster version, so run `tenure members upgrade` first"
-    } else if end.as_ref().is_some_and(|end| matches!(end.why, lease::EndReason::Restored)) {
+    let remedy = if end.as_ref().is_some_and(|end| matches!(end.why, lease::EndReason::Restored)) {
         "a restore can reserve the lease for that grant's ttl, so use acquire to wait for it"
     } else {
         "claim it again"

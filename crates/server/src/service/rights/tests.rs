@@ -341,7 +341,6 @@ fn pending_reads_of_one_application_leave_a_reserve() {
 async fn burst_of_plans_is_answered_and_leaves_room_for_reads() {
     let bench = Bench::new(8);
     let caller = bench.operator();
-    bench.fake.upgrade();
     bench.fake.fall_silent();
     let now = crate::os::clock::wall_millis();
     let fields =

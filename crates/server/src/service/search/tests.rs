@@ -24,7 +24,6 @@ impl Responder for Origin {
     }
 }
 
-/// Stores a grant without normalization.
 fn store(fake: &Fake, [namespace, name, holder]: [&str; 3]) {
     let key = Key { namespace: Namespace::parse(namespace).unwrap(), name: Name::parse(name).unwrap() };
     let (holder, instance) = (Holder::parse(holder).unwrap(), Instance(1));
@@ -97,25 +96,4 @@ fn long_search_runs_on_the_scan_thread() {
     assert!(matches!(count()().0, Reply::Error(problem) if problem.code == Code::Overloaded));
     pause.wait();
     assert!(matches!(first().0, Reply::Counted(counted) if counted.held == 4));
-}
-
-#[test]
-fn search_finds_few_and_many_legacy_spellings() {
-    let (composed, decomposed) = ("b\u{fc}ro", "bu\u{308}ro");
-    for (count, is_scanned) in [(3, false), (300, true)] {
-        let fake = Arc::new(Fake::new());
-        let service = Service::new(Arc::clone(&fake) as _, 7, 1);
-        store(&fake, [composed, composed, composed]);
-        store(&fake, [composed, "other", composed]);
-        store(&fake, [composed, &format!("{decomposed}/other"), "other"]);
-        let filter = [Some(composed); 3];
-        assert_eq!(search(&service, filter, 2), (vec![composed.to_owned()], 1, [false; 2]));
-        // An old member stores these after the index was built.
-        let mut names: Vec<_> = (0..count).map(|index| format!("{decomposed}/{index:03}")).collect();
-        for name in &names {
-            store(&fake, [decomposed, name, decomposed]);
-        }
-        names.push(composed.to_owned());
-        assert_eq!(search(&service, filter, count / 2), (names, count + 1, [is_scanned; 2]));
-    }
 }

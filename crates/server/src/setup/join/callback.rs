@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::JoinError;
 use crate::config::Config;
 
-/// Asks for the check. Earlier versions ignore a header, but would refuse a new field.
+/// Asks for the check.
 pub(crate) const HEADER: &str = "tenure-callback";
 /// What the member sends. No TLS record begins with it.
 const GREETING: u8 = b'?';

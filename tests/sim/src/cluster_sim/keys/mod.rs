@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use lease::batches::Command;
-use lease::{Change, DEADLINE_DEFAULT, KEYS_SINCE, NamespaceSettings};
+use lease::{Change, DEADLINE_DEFAULT, NamespaceSettings};
 
 use super::cluster::Cluster;
 use super::conditions::expect;
@@ -74,7 +74,7 @@ impl KeyClients {
     }
 }
 
-/// Upgrades the cluster, and shortens the history of ended grants: the reference model scans that
+/// Shortens the history of ended grants: the reference model scans that
 /// for each command. It keeps looking, because a failover can lose the change.
 async fn configure(cluster: Cluster) {
     let limits = NamespaceSettings { history_max: 4, ..NamespaceSettings::default() };
@@ -84,8 +84,7 @@ async fn configure(cluster: Cluster) {
         let (version, is_done) = leader
             .peek(|table, _| (table.settings().version, table.settings().of(&etcd_namespace()) == limits));
         if !is_done {
-            let changes =
-                vec![Change::ClusterVersion(KEYS_SINCE), Change::Namespace(etcd_namespace(), Some(limits))];
+            let changes = vec![Change::Namespace(etcd_namespace(), Some(limits))];
             drop(requests::propose(&leader, Command::Set { version, changes }, DEADLINE_DEFAULT));
         }
     }

@@ -9,7 +9,9 @@ use lease::keys::{
     Branch, BranchResponse, Bytes, Decided, Entry, KeyError, KeyRange, LeaseRef, Operation, PutLease,
     Response, Txn, TxnResponse, lease_name, marked_instance,
 };
-use lease::{Claim, DEADLINE_DEFAULT, GrantInfo, KEYS_SINCE, Key, Outcome, Refusal, Seq, Token, Ttl};
+use lease::{
+    CLUSTER_VERSION_SERVED, Claim, DEADLINE_DEFAULT, GrantInfo, Key, Outcome, Refusal, Seq, Token, Ttl,
+};
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::{Answer, Handle};
 use tokio::sync::oneshot;
@@ -39,11 +41,13 @@ pub(super) fn all_keys() -> KeyRange {
     KeyRange { key: [0].into(), end: [0].into() }
 }
 
-/// A random member, unless it is down or does not support keys yet.
+/// A random member, unless it is down or not ready.
 pub(super) fn pick_member(cluster: &Cluster) -> Option<(Incarnation, Handle)> {
     let ids = cluster.ids();
     let member = cluster.handle_of(with_rng(|it| it.pick(&ids)));
-    member.filter(|(_, handle)| handle.peek(|table, _| table.settings().cluster_version >= KEYS_SINCE))
+    member.filter(|(_, handle)| {
+        handle.peek(|table, _| table.settings().cluster_version >= CLUSTER_VERSION_SERVED)
+    })
 }
 
 /// Runs `serve` as a task of a member. The client often gives up before the member does.

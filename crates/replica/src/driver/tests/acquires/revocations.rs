@@ -1,9 +1,8 @@
 //! Tests that a leader orders nothing of a credential after its revocation.
 
-use lease::{Change, Credential, CredentialId, SecretHash, Time};
+use lease::{Change, Credential, CredentialId, SecretHash};
 
 use super::*;
-use crate::peer::peer_messages::{PeerResponse, encode_response};
 
 const ID: CredentialId = CredentialId(7);
 
@@ -21,7 +20,7 @@ fn set(version: u64, revoked: bool) -> Command {
         revoked,
         claims_per_second: None,
     };
-    let changes = vec![Change::ClusterVersion(lease::LOCKS_SINCE), Change::Credential(ID, Some(credential))];
+    let changes = vec![Change::Credential(ID, Some(credential))];
     Command::Set { version, changes }
 }
 
@@ -104,21 +103,4 @@ fn acquire_that_won_before_the_revocation_reports_its_grant() {
     rig.step();
     rig.commit();
     assert_eq!(granted(&mut waiter), (lease::CONFIRM_MAX, false));
-}
-
-/// The leader may have been upgraded and elected again, without this follower noticing.
-#[test]
-fn idle_follower_asks_again_whether_its_leader_is_old() {
-    let (mut rig, clock) = Rig::new(false);
-    let requests = vec![Request::new(None, set(0, false))];
-    rig.apply(Some(&Batch::new(TERM, Time::from_nanos(1), 0, requests)));
-    rig.driver.engine.response = Some(encode_response(&PeerResponse::Version(lease::LOCKS_SINCE)));
-    let mut cx = Context::from_waker(std::task::Waker::noop());
-    assert_eq!(rig.driver.leader_checks_credentials(2, clock.now()), None);
-    assert!(rig.driver.poll_outcomes(&mut cx));
-
-    let later = Mono(30_000_000_000);
-    assert_eq!(rig.driver.leader_checks_credentials(2, later), None);
-    assert!(rig.driver.poll_outcomes(&mut cx));
-    assert_eq!(rig.driver.leader_checks_credentials(2, later), Some(false));
 }

@@ -5,9 +5,7 @@ use api::wire::{Code, Problem, Search};
 use lease::{EndReason, Filter, Jobs, MARKER_INFIX, Quoted, Record, StoredTexts, Time, Ttl};
 
 use crate::identity::Caller;
-use crate::service::search::has_key;
-use crate::service::{parse, rights};
-use crate::spelling::composed;
+use crate::service::{parse, rights, search};
 
 /// How long a lease counts as recently lost.
 const LOST_WITHIN: Ttl = Ttl::from_millis(60 * 60 * 1_000);
@@ -59,14 +57,9 @@ impl Matcher {
         if !has_state(record, self.state, now) {
             return false;
         }
-        let StoredTexts { namespace, name, holder } = record.texts();
-        let namespace = namespace.as_str();
-        // The first release stored names that are not normalized.
-        let is_listed = has_key(&self.filter, namespace, name)
-            || (!(namespace.is_ascii() && name.is_ascii())
-                && has_key(&self.filter, &composed(namespace), &composed(name)));
+        let StoredTexts { name, holder, .. } = record.texts();
         let mut contains = |text: &str, needle: &str| contains(&mut self.lowered, text, needle);
-        is_listed
+        search::matches(&self.filter, record.texts())
             && self.holder.as_deref().is_none_or(|needle| contains(holder, needle))
             && self.text.as_deref().is_none_or(|needle| contains(name, needle) || contains(holder, needle))
             && (self.shows_markers || !is_marker(record, jobs))
@@ -89,7 +82,7 @@ fn state(text: Option<&str>) -> Result<State, Problem> {
 
 fn has_state(record: Record<'_>, state: State, now: Time) -> bool {
     match state {
-        State::InUse => record.is_held() || record.cooldown_cause().is_some() || record.is_pinned(),
+        State::InUse => record.is_in_use(),
         State::Held => record.is_held(),
         State::Cooldown => record.cooldown_cause().is_some(),
         State::Pinned => record.is_pinned(),
@@ -109,7 +102,7 @@ fn is_marker(record: Record<'_>, jobs: &Jobs) -> bool {
 
 fn contains(buffer: &mut String, text: &str, lowercase_needle: &str) -> bool {
     if !text.is_ascii() {
-        return lowercase(&composed(text)).contains(lowercase_needle);
+        return lowercase(text).contains(lowercase_needle);
     }
     buffer.clear();
     buffer.push_str(text);
