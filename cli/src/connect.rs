@@ -329,8 +329,11 @@ fn unknown(outcome: &Unknown) -> String {
         times => format!("the request was sent {times} times but got no response"),
     };
     // The message of a retry's response may say that nothing was done, so only its code is shown.
-    let last =
-        outcome.last.as_ref().map(|problem| format!(" (a later response was {})", problem.code.as_str()));
+    // A refused change of members describes the cluster's state instead.
+    let last = outcome.last.as_ref().map(|problem| match problem.code {
+        api::wire::Code::Members => format!(" (a later response was: {})", problem.message),
+        code => format!(" (a later response was {})", code.as_str()),
+    });
     format!("{sent}{}; it may have taken effect, or may do so later", last.unwrap_or_default())
 }
 

@@ -291,6 +291,20 @@ async fn member_is_drained_while_another_is_down() {
 }
 
 #[tokio::test]
+async fn draining_leader_passes_over_a_member_that_has_just_stopped() {
+    let mut cluster = Cluster::start(3).await;
+    let leader = cluster.leader().await;
+    // Of two equal successors, the leader would choose the last.
+    let [other, down] = cluster.others(leader)[..] else { panic!("three members") };
+    let applied = cluster.status(leader).last;
+    until(|| [other, down].iter().all(|id| cluster.status(*id).applied >= applied)).await;
+    cluster.stop(down).await;
+    let members =
+        change(&cluster.handle(leader), MemberChange::Drain { id: leader, on: true }).await.unwrap();
+    assert!(members.iter().all(|member| member.leads == (member.id == other)), "{members:?}");
+}
+
+#[tokio::test]
 async fn draining_member_leads_only_as_a_last_resort() {
     let mut cluster = Cluster::start(3).await;
     let drained = cluster.leader().await;

@@ -28,6 +28,8 @@ const TRANSFER_INTERVAL: Ttl = Ttl::from_millis(1_000);
 /// The interval between a draining leader's attempts to transfer leadership. It is longer, because
 /// nothing commits during a transfer.
 const DRAIN_TRANSFER_INTERVAL: Ttl = Ttl::from_millis(5_000);
+/// The interval at which a draining leader looks for a successor.
+const SUCCESSOR_INTERVAL: Ttl = Ttl::from_millis(50);
 
 impl<E: Engine> Driver<E> {
     /// Handles changes of leadership. A leader anchors the lease clock once the first entry of its
@@ -238,7 +240,11 @@ impl<E: Engine> Driver<E> {
             }
             let is_tried = self.engine.transfer_leadership().await;
             // A draining leader is healthy, so it can keep leading and retry later.
-            let every = if must || !is_tried { TRANSFER_INTERVAL } else { DRAIN_TRANSFER_INTERVAL };
+            let every = match (must, is_tried) {
+                (true, _) => TRANSFER_INTERVAL,
+                (false, true) => DRAIN_TRANSFER_INTERVAL,
+                (false, false) => SUCCESSOR_INTERVAL,
+            };
             self.transfer_not_before = now.after(every);
         }
     }

@@ -306,9 +306,14 @@ impl<W: World> Engine for Raft<W> {
     async fn transfer_leadership(&self) -> bool {
         let Some(to) = self.fit_to_lead() else { return false };
         // A leader accepts no commands during a transfer, so a draining leader waits until the
-        // target has nearly caught up.
-        let last = self.raft.metrics().borrow_watched().last_log_index;
-        if self.drains() && self.matched(to).zip(last).is_none_or(|(has, last)| has + NEARLY_ALL < last) {
+        // target has nearly caught up. It must have the drain's entry, or it may have died just before.
+        let (last, membership) = {
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            (metrics.last_log_index, metrics.membership_config.log_id().as_ref().map(|id| id.index))
+        };
+        let needed = last.map(|last| last.saturating_sub(NEARLY_ALL)).max(membership);
+        if self.drains() && self.matched(to) < needed {
             return false;
         }
         tracing::info!(to, "transferring leadership");
