@@ -264,7 +264,7 @@ fn invalid_load_test_flags_fail_immediately() {
     };
     assert!(fails(&["--uuid", "f00"]).contains("--uuid \"f00\""));
     assert!(fails(&["--uuid", MODEL, "--claimtime", "2s"]).contains("Juju takes claims of 5 s to 300 s"));
-    assert!(fails(&["--uuid", MODEL, "--ca", "/nowhere"]).contains("/nowhere"));
+    assert!(fails(&["--uuid", MODEL, "--ca", "/nowhere"]).contains("--ca"));
 }
 
 mod slow {

@@ -104,7 +104,7 @@ mod tests {
         let lines: Vec<_> = found.iter().map(|(line, _)| *line).collect();
         assert_eq!(lines, [Some(3), Some(5), Some(8)], "{found:?}");
         assert!(matches!(found[0].1, ConfigError::Conflict { .. }));
-        assert!(matches!(found[1].1, ConfigError::Tls(TlsError::Unreadable { .. })));
+        assert!(matches!(found[1].1, ConfigError::Tls(TlsError::UnreadableSetting { .. })));
         assert!(matches!(found[2].1, ConfigError::Incomplete { missing: "peer.tls.key", .. }));
     }
 

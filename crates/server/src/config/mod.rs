@@ -56,15 +56,12 @@ use crate::bindings::Binding;
 use crate::connection_limit::connections_default;
 pub use crate::log::{LogFormat, LogLevel};
 use crate::os::clock::wall_seconds;
-use crate::tls::TlsFiles;
+use crate::tls::{CLIENT_TLS, PEER_TLS, TlsFiles};
 
 /// The default address for clients.
 pub const LISTEN_DEFAULT: &str = api::ADDRESS_DEFAULT;
 /// The default address for other members, if the cluster has any.
 pub(crate) const PEER_LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7401);
-/// The settings that name a port's certificate, its key and its CAs.
-const CLIENT_TLS: [&str; 3] = ["tls.cert", "tls.key", "tls.client_ca"];
-const PEER_TLS: [&str; 3] = ["peer.tls.cert", "peer.tls.key", "peer.tls.ca"];
 /// The file that lets a server create its cluster in PostgreSQL.
 pub(crate) const PERMIT_FILE: &str = "first-start.toml";
 /// How often the holders of a test server extend, and thereby learn of a revoke.

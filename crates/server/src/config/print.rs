@@ -43,7 +43,7 @@ pub(super) fn print_with(
                 format!("# {} is set by {origin}; its value is not shown.", setting.key)
             }
             Some((_, origin))
-                if value::names_key_file(setting.key)
+                if value::names_pem_file(setting.key)
                     && raws.get_path(setting.key).is_none_or(|path| !path.exists()) =>
             {
                 format!(

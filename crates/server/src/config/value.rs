@@ -46,7 +46,7 @@ impl RawValue {
     /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
         // Any part of a malformed URL may be the password.
-        if is_secret(key) || is_url(key) || names_key_file(key) {
+        if is_secret(key) || is_url(key) || names_pem_file(key) {
             return "invalid (the value is not shown)".to_owned();
         }
         input::secret::hidden(&self.to_string()).into_owned()
@@ -124,9 +124,9 @@ pub(super) fn is_secret(key: &str) -> bool {
     key == "auth.first_token"
 }
 
-/// Whether a setting is the path of a private key. An operator may put the key itself there.
-pub(super) fn names_key_file(key: &str) -> bool {
-    matches!(key, "tls.key" | "peer.tls.key")
+/// Whether a setting is the path of a PEM file. An operator may paste a private key there.
+pub(super) fn names_pem_file(key: &str) -> bool {
+    super::CLIENT_TLS.contains(&key) || super::PEER_TLS.contains(&key)
 }
 
 /// Whether a setting is the URL of a database, which may contain a password.

@@ -31,9 +31,9 @@ pub enum TlsError {
         /// The file's mode.
         mode: u32,
     },
-    /// A key cannot be read. The message omits the path, which may be the key itself.
-    #[error("{setting}: {cause}. `tenure init` creates a member's key")]
-    UnreadableKey {
+    /// A setting's file cannot be read. The message omits the path, which may be a pasted key.
+    #[error("{setting}: {cause}. `tenure init` creates a member's own")]
+    UnreadableSetting {
         /// The setting that names the file.
         setting: &'static str,
         /// The setting's value.
@@ -127,7 +127,7 @@ impl TlsError {
         match self {
             TlsError::Unreadable { path, .. }
             | TlsError::InsecureMode { path, .. }
-            | TlsError::UnreadableKey { path, .. }
+            | TlsError::UnreadableSetting { path, .. }
             | TlsError::Pem { path, .. }
             | TlsError::Malformed { path, .. }
             | TlsError::Mismatch { key: path, .. }

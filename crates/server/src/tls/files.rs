@@ -8,7 +8,7 @@ use input::pem;
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor};
 
-use super::{Fingerprint, Leaf, TlsError, TlsFiles};
+use super::{CLIENT_TLS, Fingerprint, Leaf, PEER_TLS, TlsError, TlsFiles};
 use crate::os::clock::wall_seconds;
 
 /// The unparsed contents of a port's TLS files.
@@ -35,12 +35,18 @@ impl PemFiles {
         if let Some(mode) = mode_of(&files.key).filter(|mode| mode & 0o022 != 0) {
             return Err(TlsError::InsecureMode { path: files.key.clone(), mode });
         }
-        let setting = if port == "peer" { "peer.tls.key" } else { "tls.key" };
-        let unreadable = |cause| TlsError::UnreadableKey { setting, path: files.key.clone(), cause };
+        let [cert, key, ca] = if port == "peer" { PEER_TLS } else { CLIENT_TLS };
+        let read_setting = |setting, path: &Path| {
+            input::file::read_credential(path).map_err(|cause| TlsError::UnreadableSetting {
+                setting,
+                path: path.to_owned(),
+                cause,
+            })
+        };
         Ok(PemFiles {
-            cert: read(&files.cert)?,
-            key: input::file::read_credential(&files.key).map_err(unreadable)?,
-            ca: files.ca.as_deref().map(read).transpose()?,
+            cert: read_setting(cert, &files.cert)?,
+            key: read_setting(key, &files.key)?,
+            ca: files.ca.as_deref().map(|path| read_setting(ca, path)).transpose()?,
             binding_cas: files.binding_cas.iter().map(|path| read(path)).collect::<Result<_, _>>()?,
         })
     }

@@ -84,6 +84,11 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(input::certificate::provider())
 }
 
+/// The settings with the client port's certificate, key and CAs.
+pub(crate) const CLIENT_TLS: [&str; 3] = ["tls.cert", "tls.key", "tls.client_ca"];
+/// The same for the peer port.
+pub(crate) const PEER_TLS: [&str; 3] = ["peer.tls.cert", "peer.tls.key", "peer.tls.ca"];
+
 /// Generates the key of a certificate or a CA. With rcgen's default, P-384, each signature of a
 /// handshake would cost several times as much.
 pub(crate) fn generate_key() -> Result<KeyPair, rcgen::Error> {

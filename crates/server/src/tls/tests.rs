@@ -64,10 +64,19 @@ fn invalid_file_is_reported_with_cause_and_remedy() {
     };
     let none = parent.path().join("none.crt");
     let (cert, key, ca) = (files.cert.as_path(), files.key.as_path(), files.ca.as_deref().unwrap());
-    refused(&TlsFiles { cert: none.clone(), ..files.clone() }, &none, &["No such file", "tenure init"]);
-    refused(&TlsFiles { key: none.clone(), ..files.clone() }, Path::new("tls.key"), &["No such file"]);
-    refused(&TlsFiles { ca: Some(none.clone()), ..files.clone() }, &none, &["No such file"]);
-    refused(&TlsFiles { cert: parent.path().to_owned(), ..files.clone() }, parent.path(), &["directory"]);
+    for (setting, files) in [
+        ("tls.cert", TlsFiles { cert: none.clone(), ..files.clone() }),
+        ("tls.key", TlsFiles { key: none.clone(), ..files.clone() }),
+        ("tls.client_ca", TlsFiles { ca: Some(none.clone()), ..files.clone() }),
+    ] {
+        refused(&files, Path::new(setting), &["No such file", "tenure init"]);
+        assert!(!error(&files).contains("none.crt"), "the path may be a pasted key");
+    }
+    refused(
+        &TlsFiles { cert: parent.path().to_owned(), ..files.clone() },
+        Path::new("tls.cert"),
+        &["directory"],
+    );
     refused(
         &TlsFiles { cert: key.to_owned(), ..files.clone() },
         key,
@@ -92,7 +101,11 @@ fn invalid_file_is_reported_with_cause_and_remedy() {
     fs::write(&copy, "-----BEGIN CERTIFICATE-----\nAAAA\n").unwrap();
     refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["damaged"]);
     fs::write(&copy, vec![b'a'; (1 << 20) + 1]).unwrap();
-    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["more than 1048576 bytes"]);
+    refused(
+        &TlsFiles { cert: copy.clone(), ..files.clone() },
+        Path::new("tls.cert"),
+        &["more than 1048576 bytes"],
+    );
     for (mode, shown) in [(0o666, "0666"), (0o602, "0602"), (0o660, "0660")] {
         fs::set_permissions(key, fs::Permissions::from_mode(mode)).unwrap();
         refused(&files, key, &[shown, "chmod 600"]);
@@ -131,8 +144,8 @@ fn failed_reload_keeps_the_configuration_and_is_reported_once() {
     put_valid_between(&files, 2001, 2002);
     assert!(matches!(reloading.reload(), ReloadOutcome::Invalid(TlsError::Expired { .. })));
     fs::remove_file(&files.cert).unwrap();
-    assert!(matches!(reloading.reload(), ReloadOutcome::Invalid(TlsError::Unreadable { .. })));
-    assert!(matches!(reloading.reload(), ReloadOutcome::StillInvalid(TlsError::Unreadable { .. })));
+    assert!(matches!(reloading.reload(), ReloadOutcome::Invalid(TlsError::UnreadableSetting { .. })));
+    assert!(matches!(reloading.reload(), ReloadOutcome::StillInvalid(TlsError::UnreadableSetting { .. })));
     assert!(Arc::ptr_eq(&first, &reloading.get()), "the old one stays");
     put_valid_between(&files, 2001, 2901);
     assert_eq!(reloading.reload(), ReloadOutcome::Reloaded);
