@@ -13,7 +13,9 @@ use crate::output::{print_done, say};
 pub(crate) fn upgrade(admin: &AdminArgs, is_confirmed: bool) -> Result<Exit, Failure> {
     let (current, newest) = versions(admin)?;
     let upgraded = if current >= newest {
-        say(format!("the cluster is already at version {current}; nothing was changed"));
+        say(format!(
+            "the cluster is already at version {current}, the newest that the contacted member supports; nothing was changed"
+        ));
         Upgraded { cluster_version: current }
     } else {
         say(format!(

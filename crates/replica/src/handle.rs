@@ -71,11 +71,6 @@ impl Handle {
         self.shared.peek(look)
     }
 
-    /// Whether this member has recently applied a revoke of the grant with `token`.
-    pub fn was_revoked(&self, token: Token) -> bool {
-        self.shared.state().revokes.contains(token)
-    }
-
     /// Calls `reply` once the lease of `key` is free, possibly before this call returns.
     ///
     /// The answer is based on a state of at least revision `after`, or by default on a state no

@@ -10,7 +10,6 @@
 mod liveness;
 mod load;
 mod members;
-mod revokes;
 mod state;
 mod submit;
 
@@ -94,7 +93,6 @@ impl Shared {
             events: Events::new(window),
             key_watches: KeyWatches::default(),
             receipts: Receipts::default(),
-            revokes: revokes::Revokes::default(),
             own_events_hook: None,
             events_hook: None,
             applied: None,
@@ -296,6 +294,7 @@ impl Shared {
         status.watches = state.events.watches() as u64;
         status.acquires = state.queue.len() as u64;
         status.in_line = state.queue.placed_count() as u64;
+        status.rewinds = state.rewinds;
         status
     }
 

@@ -47,6 +47,8 @@ pub struct Status {
     pub trouble: Option<Unavailable>,
     /// Whether this member is draining. It still serves requests.
     pub drains: bool,
+    /// The number of times that a failover of the database has undone applied entries.
+    pub rewinds: u64,
 }
 
 /// How stale a member's local state may be.

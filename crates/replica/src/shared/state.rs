@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use lease::{BatchResult, Event, Table};
 
-use super::revokes::Revokes;
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
 use crate::key_watches::KeyWatches;
@@ -25,7 +24,6 @@ pub(crate) struct State {
     pub(crate) events: Events,
     pub(crate) key_watches: KeyWatches,
     pub(crate) receipts: Receipts,
-    pub(crate) revokes: Revokes,
     /// See [`crate::Handle::on_own_events`].
     pub(crate) own_events_hook: Option<EventHook>,
     /// See [`crate::Handle::on_events`].
@@ -68,7 +66,6 @@ impl State {
         at: Reading,
         now: Mono,
     ) -> Notifications {
-        self.revokes.on_applied(&applied.events);
         if let Some(hook) = &mut self.events_hook {
             hook(&applied.events, &self.table);
         }

@@ -21,7 +21,7 @@ const TOKEN_DAYS_MIN: i64 = 7;
 /// Why another member did not answer a query.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum QueryError {
-    #[error("its version cannot answer this request: upgrade it")]
+    #[error("it runs too old a release for this cluster: upgrade it")]
     Unsupported,
     #[error("it did not respond ({0}): check that it runs, and that its peer address is reachable")]
     Unreachable(String),
@@ -33,6 +33,12 @@ pub(crate) type Entry = (MemberView, Result<SelfReport, QueryError>);
 /// The overview from the member that took the sample `own`.
 pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     entries.sort_by_key(|(view, _)| view.id);
+    // A member that was down during a migration may still respond, but it cannot apply the log.
+    for (_, result) in &mut entries {
+        if result.as_ref().is_ok_and(|it| it.supports < own.cluster_version) {
+            *result = Err(QueryError::Unsupported);
+        }
+    }
     let reports = entries.iter().filter_map(|(view, result)| Some((view.id, &result.as_ref().ok()?.report)));
     // A deposed leader may not know yet that it was replaced.
     let leading = reports.filter(|(_, report)| report.leads && report.term >= own.status.term);

@@ -41,7 +41,7 @@ fn one_job() -> lease::Jobs {
         schedule: None,
     };
     let commands = [
-        Command::Initialize { cluster_version: lease::JOBS_SINCE },
+        Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN },
         Command::Claim(claim),
         Command::Report { token: table.next_token(), report },
     ];
@@ -283,6 +283,13 @@ fn any_reachable_writer_continues_the_backups() {
     assert!(!has_stopped(Ok(report(|_| {}))));
     assert!(has_stopped(Ok(without)));
     assert!(has_stopped(Err(QueryError::Unreachable(String::new()))));
+}
+
+#[test]
+fn member_that_lacks_the_cluster_version_is_unreachable() {
+    let old = SelfReport { supports: lease::CLUSTER_VERSION_KNOWN - 1, ..report(|_| {}) };
+    let found = problems(&sample(), vec![(view(1), Ok(report(|_| {}))), (view(2), Ok(old))]);
+    assert!(found.contains("unreachable") && !found.contains("mixed_versions"), "{found:?}");
 }
 
 #[test]

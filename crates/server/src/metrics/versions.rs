@@ -53,7 +53,7 @@ pub(super) fn unfinished_upgrade(
         let postponing = members.iter().find(|(_, program)| program.as_ref().is_some_and(|it| it.postpones_upgrade));
         let next = match postponing {
             Some((id, _)) => format!("member {id} has upgrade.postpone, so only `tenure members upgrade` raises it"),
-            None => "it rises once they have all run for five minutes".to_owned(),
+            None => "it rises once they have all run for five minutes, unless you set upgrade.postpone".to_owned(),
         };
         let message = format!(
             "the cluster version is {current}, and all members support {supports}: {next}. That enables the new features, and rules out a rollback"

@@ -16,7 +16,7 @@ use crate::os::files;
 pub(crate) const SAVED_EXTENSION: &str = "toml";
 
 /// The settings and tables that describe one machine, or that are set from the effective values.
-const LOCAL: [&str; 13] = [
+const LOCAL: [&str; 14] = [
     "member",
     "data",
     "listen",
@@ -30,6 +30,7 @@ const LOCAL: [&str; 13] = [
     "allow_volatile_data",
     "store",
     "mirror",
+    "upgrade",
 ];
 
 /// What a restore needs besides a backup and the secrets. Later versions may add fields.

@@ -49,6 +49,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The pause after a round that asked the members, and could not proceed.
 const SURVEY_EVERY: Duration = Duration::from_secs(1);
+/// The number of times that each member asks the others within [`UpgradePolicy::after`].
+const SURVEYS_PER_WAIT: u32 = 60;
 
 /// This member's part in upgrades.
 #[derive(Clone, Copy, Debug, Default)]
@@ -155,6 +157,7 @@ impl Service {
     pub(crate) async fn keep_current(&self) {
         let mut started = Instant::now();
         while !self.is_stopping() {
+            let rewinds = self.backend.status().rewinds;
             match self.migrate(started.elapsed()).await {
                 Round::Progressed => {}
                 Round::NoLeader => {
@@ -172,7 +175,7 @@ impl Service {
                 }
                 Round::Done => {
                     self.migration.stage.send_replace(Stage::Done);
-                    self.finish_upgrades().await;
+                    self.finish_upgrades(rewinds).await;
                     started = Instant::now();
                 }
             }
@@ -277,15 +280,25 @@ impl Service {
     }
 
     /// Raises the cluster version once all members have run a program that supports it for long
-    /// enough. Returns at a stop, or if a failover of the database has undone the migration.
-    async fn finish_upgrades(&self) {
-        while !self.is_stopping() && self.cluster_version() >= CLUSTER_VERSION_SERVED {
+    /// enough. Returns at a stop, or if a failover of the database may have undone the migration.
+    async fn finish_upgrades(&self, rewinds: u64) {
+        let after = self.migration.policy.after;
+        // A server on PostgreSQL is no member while it restarts, so its objection must outlast it.
+        // Followers keep this too, because the objector may be the leader.
+        let mut objected_at = None;
+        while !self.is_stopping() && self.backend.status().rewinds == rewinds {
             let version = self.cluster_version();
-            if version >= CLUSTER_VERSION_KNOWN || !self.backend.status().leads {
+            if version >= CLUSTER_VERSION_KNOWN {
                 upkeep::due().await;
                 continue;
             }
-            if self.survey().await.all_accept_upgrade(self.migration.policy.after) {
+            let survey = self.survey().await;
+            if survey.has_objection() {
+                objected_at = Some(Instant::now());
+            }
+            let is_due =
+                survey.all_accept_upgrade(after) && objected_at.is_none_or(|at| at.elapsed() >= after);
+            if is_due && self.backend.status().leads {
                 let (sender, result) = oneshot::channel();
                 self.upgrade(None, &Upgrade::default(), sender);
                 match result.await.map(|result| self.reply_of(result)) {
@@ -298,7 +311,7 @@ impl Service {
                     Err(_) => {}
                 }
             }
-            sleep(SURVEY_EVERY).await;
+            sleep(after / SURVEYS_PER_WAIT).await;
         }
     }
 }

@@ -56,7 +56,18 @@ impl Survey {
         })
     }
 
+    /// Whether a member runs the previous release, or postpones the upgrade.
+    pub(super) fn has_objection(&self) -> bool {
+        self.members.iter().any(|(_, program)| match *program {
+            Program::Unknown => false,
+            Program::TooOld => true,
+            Program::Current { supports, postpones, .. } => postpones || supports < CLUSTER_VERSION_KNOWN,
+        })
+    }
+
     /// The cluster version to which a migration raises `version`, or why it must wait.
+    ///
+    /// `upgrade.postpone` does not delay a rename, because no member would serve meanwhile.
     pub(super) fn target(&self, version: u32, must_rename: bool) -> Result<u32, String> {
         let needed = if must_rename { RENAME_SINCE } else { CLUSTER_VERSION_SERVED };
         if version >= needed {
@@ -73,17 +84,15 @@ impl Survey {
         if self.all_accept_upgrade(Duration::ZERO) {
             return Ok(CLUSTER_VERSION_KNOWN);
         }
-        let cause =
-            format!("some leases have names in an old Unicode spelling, and need cluster version {needed}");
-        if let Some(id) = self.find(|it| matches!(it, Program::Current { supports, .. } if supports < needed))
-        {
-            return Err(format!(
-                "{cause}, which member {id} does not support. Upgrade that member now, although this one is not ready"
-            ));
-        }
-        match self.find(|it| must_rename && matches!(it, Program::Current { postpones: true, .. })) {
-            Some(id) => Err(format!("{cause}. Restart member {id} without upgrade.postpone")),
+        match self.find(|it| matches!(it, Program::Current { supports, .. } if supports < needed)) {
             None => Ok(needed),
+            // This member may lead, and does that correctly only at a version that it serves.
+            Some(_) if version < CLUSTER_VERSION_SERVED => Ok(CLUSTER_VERSION_SERVED),
+            Some(id) => Err(format!(
+                "some leases have names in an old Unicode spelling, and need cluster version {needed}, which \
+                 member {id} does not support. Upgrade that member now, although this one is not ready. That \
+                 rules out a rollback, also with upgrade.postpone"
+            )),
         }
     }
 }
@@ -118,8 +127,8 @@ mod tests {
         for (programs, targets) in [
             ([NEW, NEW, NEW], [Some(14), Some(14)]),
             ([NEW, NEW, DOWN], [Some(13), Some(14)]),
-            ([PREVIOUS, PREVIOUS, NEW], [Some(13), None]),
-            ([NEW, NEW, POSTPONES], [Some(13), None]),
+            ([PREVIOUS, PREVIOUS, NEW], [Some(13), Some(13)]),
+            ([NEW, NEW, POSTPONES], [Some(13), Some(14)]),
             ([NEW, DOWN, DOWN], [None, None]),
             ([DOWN, NEW, NEW], [None, None]),
         ] {
@@ -130,6 +139,7 @@ mod tests {
             );
         }
         assert_eq!(survey([NEW; 3]).target(13, false), Ok(13), "an ordinary upgrade keeps its rollback");
+        assert!(survey([NEW, NEW, PREVIOUS]).target(13, true).unwrap_err().contains("member 3"));
     }
 
     #[test]
