@@ -155,9 +155,11 @@ fn removed_job_flag(flag: &str, args: &[OsString]) -> String {
         Some("month") => r#""$(date +%Y-%m)" --remember 32d"#,
         _ => r#"KEY, with a key such as "$(date +%F)" for once a day"#,
     };
+    let cooldown =
+        if flag == "--once-per" { ". End its cooldown with `tenure revoke NAME --now`" } else { "" };
     format!(
         "{flag} was removed, and the command was not run. For a schedule, use --cron EXPRESSION --zone ZONE. \
-         Otherwise use --once-for {key}. In a crontab, put a backslash before each %"
+         Otherwise use --once-for {key}. In a crontab, put a backslash before each %{cooldown}"
     )
 }
 

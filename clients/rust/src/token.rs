@@ -36,7 +36,9 @@ pub struct Bearer {
 
 /// A string is not a bearer token. The error does not quote the string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a valid token: it must be one word of visible ASCII; create one with `tenure token create`")]
+#[error(
+    "not a valid token: it must be one word of visible ASCII, alone in a UTF-8 file. Create one with `tenure token create`"
+)]
 pub struct InvalidToken;
 
 impl Bearer {
