@@ -292,6 +292,12 @@ impl Twin {
             Command::Reclaim(unused) => self.reclaim(unused),
             Command::Txn(txn) => self.txn(txn),
             Command::Initialize { cluster_version } => self.initialize(*cluster_version),
+            // tests/rename.rs checks the renames that change something.
+            Command::Rename(rename) if rename.from == rename.to && rename.spellings.is_empty() => {
+                self.require(14)?;
+                self.touch(&rename.from);
+                Ok(Outcome::Done)
+            }
             other => unreachable!("the twin lacks {other:?}"),
         }
     }
