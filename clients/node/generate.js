@@ -31,7 +31,6 @@ const RESPONSES = [
   "Released",
   "RequestedRun",
   "RevokeResponse",
-  "SchedulePlan",
   "ShardAdvice",
   "StartVerdict",
   "Welcome",

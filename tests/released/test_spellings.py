@@ -19,7 +19,7 @@ from rig import Member, Postgres, run_tenure, until
 
 from .likeness import missing
 from .member import start_member
-from .stored import FIRST_RELEASE, unpack, stored_fields
+from .stored import FIRST_RELEASE, stored_fields, unpack
 from .write_data import PEERS, cluster_flags, leaseholders
 
 pytestmark = pytest.mark.xdist_group("peer addresses")

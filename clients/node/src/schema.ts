@@ -18,7 +18,7 @@ export interface components {
             /**
              * @description Takes a free lease or slot in one log entry, confirmed, if the ttl is at most 30,000 and the
              *     request need not wait. The caller must release a grant that it no longer wants, so on a
-             *     session the acquire is answered even after its cancel. Needs cluster version 11.
+             *     session the acquire is answered even after its cancel.
              */
             direct?: boolean | null;
             /** @description The holder's name, 1 to 256 bytes. */
@@ -788,7 +788,7 @@ export interface components {
              * @description The runner's limit on the attempt's time.
              */
             max_time_ms?: number | null;
-            /** @description Whether the key is one of `--once-each`, which removes the job's schedule. */
+            /** @description Whether the report removes the job's schedule. */
             once_each?: boolean;
             /** @description Why it did not succeed. The member escapes control characters, and keeps the first 256 bytes. */
             reason?: string | null;
@@ -874,7 +874,7 @@ export interface components {
         };
         /** @description Ask a job's schedulers to run it now. While the request waits for one, a repeat returns it again. */
         RunJob: {
-            /** @description Run `key` even if it is done. Needs the right to revoke its marker, and cluster version 13. */
+            /** @description Run `key` even if it is done. Needs the right to revoke its marker. */
             again?: boolean;
             /**
              * Format: int64
@@ -883,7 +883,7 @@ export interface components {
             deadline_ms?: number | null;
             /**
              * @description A unique text of 1 to 64 bytes. A repeat with the same id returns the same request, even after
-             *     its run, unless nine others have followed. Needs cluster version 13.
+             *     its run, unless nine others have followed.
              */
             id?: string | null;
             /** @description The key of a failed or missed run. Default: a new key, the local time with seconds. */
@@ -1042,12 +1042,12 @@ export interface components {
             cluster: string;
             /**
              * Format: int32
-             * @description The cluster version, as far as this member knows. Older servers omit it.
+             * @description The cluster version, as far as this member knows.
              */
             cluster_version?: number;
             /**
              * Format: int32
-             * @description The newest cluster version that this member supports. Older servers omit it.
+             * @description The newest cluster version that this member supports.
              */
             cluster_version_max?: number;
             /** @description The only holder name that the caller's credential may use, if it is a unit's. */

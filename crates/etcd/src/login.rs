@@ -8,8 +8,7 @@
 //! keyspace.HEX.PASSWORD     otherwise. HEX is the keyspace's name
 //! ```
 //!
-//! An older member rejects the second form, instead of serving another keyspace. A client can edit
-//! the name, so the name is authorized on each call.
+//! A client can edit the name, so the name is authorized on each call.
 
 use axum::http::request::Parts;
 use data_encoding::HEXLOWER;

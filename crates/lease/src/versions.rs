@@ -38,8 +38,6 @@ pub const RESERVE_SINCE: u32 = 9;
 pub const INVITATIONS_SINCE: u32 = 10;
 /// The first `cluster_version` whose reports of jobs can have a schedule, or tell of a timeout.
 pub const SCHEDULES_SINCE: u32 = 10;
-/// The first `cluster_version` with direct acquires, which take a free lease in one entry.
-pub const DIRECT_SINCE: u32 = 11;
 /// The first `cluster_version` in which a job has a [record](crate::job_records).
 pub const JOB_RECORDS_SINCE: u32 = 12;
 /// The first `cluster_version` that orders and remembers a job's requests for a run, and notes how

@@ -15,8 +15,7 @@ from .support import CACHE, Case, released, run
 pytestmark = [*WITH_REGISTRIES, pytest.mark.prepare(call=build_tools_root)]
 
 FIRST_LEASE_SECONDS = 30
-EARLIER_RELEASE = "43a86c7"
-"""Its package has the unit in /lib."""
+PREVIOUS_RELEASE = "8572b9c2"
 
 
 class CleanRoot(Case):
@@ -117,21 +116,16 @@ class Debian(Case):
     def test_lintian_finds_nothing(self) -> None:
         self.assertEqual(run("lintian", "--fail-on", "error,warning", released("*.deb")), "")
 
-    def test_upgrade_moves_the_unit_and_keeps_it_enabled(self) -> None:
-        self.sh(f"git -C '{ROOT}' archive {EARLIER_RELEASE} | tar --extract")
-        # That release's script fails if it finds a compiler's own libgcc, which is in no package.
-        libraries = "LD_LIBRARY_PATH=/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)"
-        earlier = self.sh(f"{libraries} COMPRESSION=1 OUT=. deploy/debian/build '{TENURE_BIN}' 0")
+    def test_upgrade_keeps_the_unit_enabled(self) -> None:
+        self.sh(f"git -C '{ROOT}' archive {PREVIOUS_RELEASE} | tar --extract")
+        earlier = self.sh(f"COMPRESSION=1 OUT=. deploy/debian/build '{TENURE_BIN}' 0")
         sh = Machine(self.folder / "machine")
         self.addCleanup(sh.kill)
         shutil.copy(earlier, sh.root / "srv/earlier.deb")
         shutil.copy(released("*.deb"), sh.root / "srv/new.deb")
-        unit = "dpkg --listfiles tenure | grep tenure.service"
 
         sh("dpkg --install /srv/earlier.deb; tenure init --system; systemctl enable --now tenure")
-        self.assertEqual(sh(unit), "/lib/systemd/system/tenure.service")
         token = sh(". /etc/tenure/operator.env; tenure claim a --holder me --ttl 1h").split()[0]
         sh("dpkg --install /srv/new.deb")
-        self.assertEqual(sh(unit), "/usr/lib/systemd/system/tenure.service")
         sh.reboot()
         sh(f". /etc/tenure/operator.env; tenure check a {token} --patience 60s")

@@ -95,13 +95,3 @@ class Manifests(Raft):
         if not zones:
             self.sh("sed -i '/- ..\\/zones/d' k8s/cluster/kustomization.yaml")
         self.assertNotIn("Warning", self.sh("kubectl apply -k k8s/cluster 2>&1"))
-
-    def test_new_base_keeps_a_released_cluster_running_without_zones(self) -> None:
-        self.add_nodes("1", "2", "3")
-        self.sh(f"git -C '{ROOT}' archive 43a86c7 deploy/kubernetes | tar -x")
-        self.sh("kubectl apply -k deploy/kubernetes/cluster")
-        self.await_ready()
-        self.sh(f"cp -r '{ROOT}/deploy/kubernetes/base' deploy/kubernetes")
-        self.assertIn("configured", self.sh("kubectl apply -k deploy/kubernetes/cluster"))
-        self.sh("kubectl -n tenure delete pods --all --wait=false")
-        self.assertEqual(self.placement(), ["1", "2", "3"])

@@ -128,7 +128,7 @@ pub struct ReportAttempt {
     /// That field of the runner's `plan` calls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<u32>,
-    /// Whether the key is one of `--once-each`, which removes the job's schedule.
+    /// Whether the report removes the job's schedule.
     #[serde(default)]
     pub once_each: bool,
     /// The request timeout in milliseconds. It replaces that of `report`.

@@ -49,19 +49,12 @@ pub(super) async fn extend<S: Service>(
     id: i64,
     may_wait: bool,
 ) -> Result<Option<Renewal>, Error> {
-    let mut ttl = Ttl::ZERO;
-    loop {
-        let decision = command(call, id, move |token| Command::Extend { token, ttl }, may_wait).await?;
-        let Some((Decision { outcome, sent }, _)) = decision else { return Ok(None) };
-        match outcome {
-            Outcome::Extended(grant) => return Ok(Some(Renewal { ttl: grant.ttl, sent })),
-            Outcome::Refused(Refusal::Ending { .. }) => return Ok(None),
-            // The namespace's limits have changed since the grant, below `OWN_TTL_SINCE`.
-            Outcome::Refused(Refusal::Ttl { ttl: refused, min, max }) if ttl == Ttl::ZERO => {
-                ttl = refused.max(min).min(max);
-            }
-            _ => return Err(Error::Timeout),
-        }
+    let decision = command(call, id, |token| Command::Extend { token, ttl: Ttl::ZERO }, may_wait).await?;
+    let Some((Decision { outcome, sent }, _)) = decision else { return Ok(None) };
+    match outcome {
+        Outcome::Extended(grant) => Ok(Some(Renewal { ttl: grant.ttl, sent })),
+        Outcome::Refused(Refusal::Ending { .. }) => Ok(None),
+        _ => Err(Error::Timeout),
     }
 }
 

@@ -26,7 +26,7 @@
 //!          2 given up  id u64        3 left  id u64
 //!          4 joins a pool  as 1 │ slots u32 │ waits u8
 //!          65, 68      id u64 │ credential u64 │ the rest of 1 or 4
-//!          + 32        the acquire of 1, 4, 65 or 68 is direct; from cluster version 11 on
+//!          + 32        the acquire of 1, 4, 65 or 68 is direct
 //! update   1 ticket    id u64 │ ticket
 //!          2 answer    id u64 │ length u32 │ answer
 //! ticket   term u64 │ number u64
@@ -40,9 +40,7 @@
 //! ```
 //!
 //! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
-//! Change 4 and answers 9 and 10 are sent only from cluster version 3 on. Credentials are sent
-//! only to a leader that supports cluster version 4. `places.rs` fits two more messages into the
-//! sync request.
+//! `places.rs` fits two more messages into the sync request.
 
 mod answers;
 mod grant_identity;

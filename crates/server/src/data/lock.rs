@@ -2,8 +2,7 @@
 //! a crash.
 //!
 //! The folder itself is locked first, which changes nothing in it. Then the file `lock` is locked,
-//! and the pid is written to it. Older versions of Tenure check only that file. On a file system
-//! that cannot lock folders, the file is the only lock.
+//! and the pid is written to it. On a file system that cannot lock folders, the file is the only lock.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, Write};
@@ -44,8 +43,7 @@ impl Lock {
         }
     }
 
-    /// Locks the file `lock` and writes the pid to it. This lock also keeps out older versions of
-    /// Tenure.
+    /// Locks the file `lock` and writes the pid to it.
     pub(super) fn write_pid(&mut self, root: &Path) -> Result<(), DataError> {
         let path = root.join(FILE);
         let failed = |error| DataError::io("locking", &path, error);

@@ -166,11 +166,10 @@ fn user_name_states_the_keyspace() {
         assert_eq!(code(&login(name, &token)), PERMISSION_DENIED, "{name}");
     }
     assert_eq!(code(&login("keyspace=", &member.admin)), INVALID_ARGUMENT);
-    assert_eq!(login("keyspace=bu\u{308}ro", &token).json()["token"], token, "older members accept it");
+    assert_eq!(login("keyspace=bu\u{308}ro", &token).json()["token"], token);
 
     let choose = |name| login(name, &member.admin).json()["token"].as_str().unwrap().to_owned();
     let chosen = choose("keyspace=bu\u{308}ro");
-    assert!(chosen.parse::<server::Secret>().is_err(), "older members reject it");
     assert_eq!(code(&anonymous.with_token(&chosen).put("k", "v", 0)), 0);
     assert_eq!(anonymous.with_token(&token).value("k").as_deref(), Some("v"));
     assert_eq!(anonymous.with_token(&member.admin).value("k"), None);
