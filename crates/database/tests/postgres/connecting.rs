@@ -31,10 +31,11 @@ async fn passwords_come_from_the_same_places_as_in_libpq() {
     }
     let public = write(home.path(), "public", &text, 0o644);
     let bare = write(home.path(), "bare", "hunter2\n", 0o600);
-    for file in [&public, &bare, "/nonexistent/passfile"] {
+    // A path that cannot be read may be the password itself.
+    for (file, named) in [(&*public, &*public), (&bare, &bare), ("hunter2", "passfile")] {
         let error = connect(&app, &[("PGPASSFILE", file)]).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Configuration, "{error}");
-        assert!(error.to_string().contains(file) && !error.to_string().contains("hunter2"), "{error}");
+        assert!(error.to_string().contains(named) && !error.to_string().contains("hunter2"), "{error}");
         connect(&server.url(), &[("PGPASSFILE", file)]).await.expect("this role needs no password");
     }
 }
