@@ -45,6 +45,6 @@ fn jobs_pools_and_joint_claims_work_across_a_leader_change() {
     drop(follower);
     until("the new server leads", || newcomer.leads());
     assert_eq!(nightly(&newcomer), "");
-    done(newcomer.command("revoke nightly --now"));
+    done(newcomer.command("revoke nightly/for/v1 --now"));
     assert_eq!(nightly(&newcomer), "ran\n");
 }
