@@ -113,9 +113,11 @@ fn secret_goes_only_to_the_cluster() {
     refuses(1, cluster.operator("members invite --voters 3 --token-file team"), "forbidden");
     cluster.invite("--voters 3");
     let text = cluster.read("invitation");
-    for flags in ["--address a:1 --token", "--host a --invitation-file"] {
+    for (flags, cause) in
+        [("--address a:1 --token", "secret"), ("--host a --invitation-file", "a file's path")]
+    {
         let output = exits(2, cluster.folder.command(&format!("join {flags} {text}")));
-        assert!(output.contains("secret") && !output.contains(&text[18..50]), "{output}");
+        assert!(output.contains(cause) && !output.contains(&text[18..50]), "{output}");
     }
 
     drop(first);
