@@ -166,7 +166,7 @@ async def acquires_directly(client: Client, api: Api) -> bool:
 @each_driver
 async def test_client_outlasts_the_start_of_a_new_cluster(driver: Driver) -> None:
     async with start_case(driver) as case:
-        # One of three new members has no quorum, and so no version.
+        # One of three new members has no quorum, and so admits no client.
         tenure = await case.new_cluster(3)
         tenure.kill()
         for member in tenure.members:
@@ -177,11 +177,11 @@ async def test_client_outlasts_the_start_of_a_new_cluster(driver: Driver) -> Non
         client = await case.new_client(relay.address, DRIVER_OPEN="1")
         waiter = client.ask("acquire", name="first")
 
-        def is_welcomed() -> bool:
+        def is_refused() -> bool:
             received = (b"".join(connection.received) for connection in relay.connections)
-            return any(b'"cluster_version":0' in data for data in received)
+            return any(b"HTTP/1.1 503" in data for data in received)
 
-        await eventually(is_welcomed)
+        await eventually(is_refused)
         await asyncio.to_thread(tenure.start)
         success(await waiter)
         assert await acquires_directly(client, Api(first.url))

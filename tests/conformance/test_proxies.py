@@ -83,9 +83,13 @@ class Route:
         return process
 
     def check_warnings(self, lines: list[str]) -> None:
-        for path in (self._site.tenure.token_file, self._site.tenure.key):
-            count = sum(str(path) in line for line in lines)
-            assert count == 1, f"{count} warnings about {path}: {lines}"
+        for setting, path in (
+            ("TOKEN_FILE", self._site.tenure.token_file),
+            ("KEY", self._site.tenure.key),
+        ):
+            count = sum(f"TENURE_{setting}" in line for line in lines)
+            assert count == 1, f"{count} warnings about TENURE_{setting}: {lines}"
+            assert str(path) not in str(lines)
 
     async def outlast_idle_timeout(self, name: str) -> None:
         """Returns when the proxy has cut a wait without heartbeats."""
