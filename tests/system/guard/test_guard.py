@@ -13,9 +13,9 @@ import pytest
 from rig import ROOT, run
 
 OPTIMIZED = ROOT / "target/optimized/tenure"
-# With X25519 and P-256 keys. P-384 exceeds this, as the group or as the keys. A comparison of two
+# X25519 and P-256 keys take 2.9 million. P-384 costs several times as much, and a comparison of two
 # binaries misses that if both were built with the same libraries.
-HANDSHAKE_INSTRUCTIONS_MAX = 5_000_000
+HANDSHAKE_INSTRUCTIONS_MAX = 3_500_000
 
 pytestmark = [
     pytest.mark.slow,
