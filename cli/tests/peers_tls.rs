@@ -190,7 +190,7 @@ fn certificate_is_judged_by_its_lifetime_and_its_expiry_ends_the_readiness() {
     let files = "cert = 'node/peer.crt', key = 'node/peer.key', ca = 'ca/peer.crt'";
     let config = format!("data = 'data'\nlisten = '127.0.0.1:0'\npeer.tls = {{ {files} }}");
     fs::write(folder.join("tenure.toml"), config).unwrap();
-    let member = Server::spawn(serve(&folder));
+    let member = Server::spawn(serve(&folder).arg("--insecure-no-authentication"));
     let probe = || support::get(member.clients(), "/readyz");
     until("the member is ready", || probe().status == 200);
     assert!(!support::get(member.clients(), "/v1/status").text.contains("certificate_expiring"));

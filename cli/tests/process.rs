@@ -13,6 +13,8 @@ use support::{Server, Session, http, post_request, program, tenure, token};
 fn command(data: &Path) -> Command {
     let mut command = tenure(&["serve"]);
     command
+        .args((!data.exists()).then_some("--first-start"))
+        .env("TENURE_INSECURE_NO_AUTHENTICATION", "true")
         .env("TENURE_DATA", data)
         .env("TENURE_LISTEN", "127.0.0.1:0")
         .env("TENURE_ALLOW_VOLATILE_DATA", "true");
@@ -238,7 +240,7 @@ fn connection_limit_may_be_a_million_and_follows_open_files() {
     let parent = tempfile::tempdir().unwrap();
     let plain = command(&parent.path().join("data"));
     let mut command = program("sh");
-    command.args(["-c", r#"ulimit -n 1000; exec "$0" serve"#]).arg(plain.get_program());
+    command.args(["-c", r#"ulimit -n 1000; exec "$0" "$@""#]).arg(plain.get_program()).args(plain.get_args());
     command.envs(plain.get_envs().filter_map(|(name, value)| Some((name, value?))));
     command.env("TENURE_LIMITS_CONNECTIONS", "1000000");
     let stderr = Server::spawn(command).end(Signal::SIGTERM);

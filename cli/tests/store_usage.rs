@@ -51,7 +51,8 @@ fn no_output_shows_a_password() {
             (2, format!("restore backup --json --store {}", url.replace("postgres", "pg"))),
             (2, format!("restore {url} --json --data data")),
             (2, "config check wrong.toml --json".to_owned()),
-            (3, format!("serve --listen 127.0.0.1:0 --store {url}")),
+            (2, format!("serve --listen 127.0.0.1:0 --insecure-no-authentication --store {url}")),
+            (3, format!("serve --listen 127.0.0.1:0 --dev --store {url}")),
         ] {
             let output = exits(code, folder.command(&line));
             assert!(!output.contains("hunter"), "{line}: {output}");

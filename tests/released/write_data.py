@@ -73,7 +73,7 @@ def cluster_flags(folder: pathlib.Path, member: int) -> list[str]:
         f'data = "{member}"\ncluster = "{CLUSTER}"\nmember = {member}\n'
         f'peer.listen = "{PEERS[member]}"\npeer.voters = "{voters}"\n'
     )
-    return ["--config", str(path)]
+    return ["--config", str(path), "--insecure-no-authentication"]
 
 
 def fill(member: Member) -> None:

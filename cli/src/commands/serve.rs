@@ -22,12 +22,12 @@ pub(crate) struct Serve {
     /// --store is given. In a container, add --listen 0.0.0.0:7400 --insecure-plain-listener.
     #[arg(long)]
     dev: bool,
-    /// The data folder, which is created if it is missing.
+    /// The data folder. A missing one is created only with --first-start or --dev.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Keep the leases in PostgreSQL instead of a data folder: postgres://USER@HOST/DATABASE. All
-    /// servers with the same URL form one cluster. Other users of this machine can see a password
-    /// in a flag, so prefer a password file or TENURE_STORE_URL.
+    /// servers with the same URL form one cluster. A URL with a password belongs in
+    /// TENURE_STORE_URL.
     #[arg(long, value_name = "URL")]
     store: Option<String>,
     /// Without --store: maintain the table `leaseholders` in this PostgreSQL database.
@@ -57,8 +57,8 @@ pub(crate) struct Serve {
     #[arg(long)]
     peer_join: bool,
     /// Let the first member bootstrap a cluster in a data folder that `tenure init` did not create,
-    /// or in an empty schema of --store. Omit this flag from later starts, or a member that has lost
-    /// its disk or its database would bootstrap the cluster again.
+    /// or in an empty schema of --store. Later starts refuse this flag, so that a member that has lost
+    /// its disk or its database cannot bootstrap the cluster again.
     #[arg(long)]
     first_start: bool,
     /// Act like --first-start until TIME, and have no effect afterwards, so that the flag can stay

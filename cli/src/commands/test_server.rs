@@ -16,10 +16,14 @@ use crate::output::say;
 /// extend every 100 ms, so they soon learn of a revoke. The data is deleted at the end.
 #[derive(Debug, Args)]
 pub(crate) struct TestServer {
-    /// Serve at this address until SIGTERM or Ctrl-C, as in a container. Anyone who can reach it has
-    /// full access. The test kits use the server if TENURE_TEST_SERVER has its address.
+    /// Serve at this address until SIGTERM or Ctrl-C, as in a container. The test kits
+    /// use the server if TENURE_TEST_SERVER has its address.
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: Option<String>,
+    /// Let --listen name an address that other machines can reach. Anyone who reaches it has full
+    /// access.
+    #[arg(long, requires = "listen")]
+    insecure_plain_listener: bool,
 }
 
 pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
@@ -32,6 +36,13 @@ pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
     })?;
     let config =
         Config::of_test_server(folder.path().join("data"), args.listen.clone()).map_err(ServeError::from)?;
+    if !config.listen.ip().is_loopback() && !args.insecure_plain_listener {
+        return Err(Failure::usage(format!(
+            "not started, because other machines can reach {}, and a test server authenticates no \
+             client. Listen on 127.0.0.1, or in a container, pass --insecure-plain-listener",
+            config.listen
+        )));
+    }
     // A server that is still starting would create the deleted folder again.
     server::serve_with(config, &|| {
         if args.listen.is_none() {

@@ -54,6 +54,9 @@ pub(crate) fn killed_server(args: &[&str], step: u32) -> Option<Server> {
 fn serve(args: &[&str]) -> Command {
     let mut command = tenure(args);
     command.args(["--listen", "127.0.0.1:0", "--log-level", "error", "--allow-volatile-data"]);
+    if !args.contains(&"--config") {
+        command.arg("--insecure-no-authentication");
+    }
     command
 }
 

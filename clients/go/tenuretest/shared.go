@@ -11,7 +11,8 @@ import (
 
 const (
 	sharedVariable = "TENURE_TEST_SERVER"
-	sharedRemedy   = "run `tenure test-server --listen 0.0.0.0:7400` in a container, and set " +
+	sharedRemedy   = "run `tenure test-server --listen 0.0.0.0:7400 --insecure-plain-listener` " +
+		"in a container, and set " +
 		sharedVariable + " to its published HOST:PORT"
 )
 

@@ -77,8 +77,7 @@ async fn prepare_on(
         Err(error) if error.kind() == ErrorKind::NoSchema => match if_empty {
             IfEmpty::Create => create(connection, schema, new).await?,
             IfEmpty::Refuse(remedy) => {
-                let cause =
-                    format!("schema {schema} is missing or empty, so it lacks cluster {:032x}", new.cluster);
+                let cause = format!("schema {schema} is missing or empty, so it has no cluster");
                 return Err(Error::new(ErrorKind::NoSchema, cause).with_remedy(remedy));
             }
         },

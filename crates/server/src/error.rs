@@ -89,6 +89,12 @@ pub enum DatabaseError {
     /// The connection or the schema could not be set up.
     #[error(transparent)]
     Open(#[from] database::Error),
+    /// `--first-start` was given for a schema that has a cluster.
+    #[error(
+        "the database has a cluster, so this is not its first start; nothing was changed. Remove \
+         --first-start: after a loss of the database, that flag would create an empty cluster"
+    )]
+    NotFirstStart,
     /// The replica could not start, or a backup could not be stored.
     #[error(transparent)]
     Replica(#[from] StoreError),
@@ -114,6 +120,7 @@ impl DataError {
             DataError::NoFolder { .. }
             | DataError::UnrelatedFiles { .. }
             | DataError::NotEmpty { .. }
+            | DataError::NotFirstStart { .. }
             | DataError::InsecureMode { .. }
             | DataError::Volatile { .. } => ExitKind::Usage,
             DataError::Io { error, .. } if error.kind() == io::ErrorKind::PermissionDenied => ExitKind::Usage,
@@ -149,6 +156,7 @@ impl DatabaseError {
                 | ErrorKind::Configuration => ExitKind::Usage,
                 _ => ExitKind::Refused,
             },
+            DatabaseError::NotFirstStart => ExitKind::Usage,
             DatabaseError::Replica(StoreError::Database(error))
                 if error.kind == DatabaseErrorKind::Refused =>
             {

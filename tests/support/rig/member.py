@@ -50,6 +50,7 @@ class Member(Process):
     """A member that is not started yet. It keeps its addresses across restarts.
 
     `flags` name its data or configuration, relative to `folder`. `etcd` opens the etcd port.
+    `first_start` lets its first start create a cluster.
     `program` is the binary, after a launcher such as `prlimit`, if any.
     """
 
@@ -62,6 +63,7 @@ class Member(Process):
         number: int = 1,
         token: str | None = None,
         etcd: bool = False,
+        first_start: bool = False,
         variables: Mapping[str, str] = {},
         program: Sequence[str] = (TENURE_BIN,),
     ) -> None:
@@ -79,6 +81,7 @@ class Member(Process):
         self.token = token
         self.tls: ssl.SSLContext | None = None
         self._has_etcd = etcd
+        self._is_first_start = first_start
 
     @property
     def url(self) -> str:
@@ -93,6 +96,9 @@ class Member(Process):
         command = [*self.program, "serve", "--allow-volatile-data", f"--listen={self.address}"]
         if self._has_etcd:
             command.append(f"--etcd-listen={self.etcd_address}")
+        if self._is_first_start:
+            command.append("--first-start")
+            self._is_first_start = False
         self.spawn([*command, *self.flags], self.variables)
 
     def start(self) -> Self:

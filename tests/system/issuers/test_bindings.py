@@ -40,7 +40,7 @@ class Site:
             """
         self.file = folder / "tenure.toml"
         self.file.write_text(text)
-        self.member = Member(stack, folder, [f"--config={self.file}"])
+        self.member = Member(stack, folder, [f"--config={self.file}"], first_start=True)
 
     def restart_with(self, setting: str, after: str) -> None:
         self.member.stop()

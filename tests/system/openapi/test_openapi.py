@@ -40,7 +40,8 @@ def configure(folder: Path, token_id: str) -> str:
 def test_responses_match_the_document(stack: contextlib.ExitStack) -> None:
     folder = new_folder(stack, in_memory=True)
     token_id = secrets.token_hex(8)
-    member = Member(stack, folder, ["--config=tenure.toml"], token=configure(folder, token_id))
+    token = configure(folder, token_id)
+    member = Member(stack, folder, ["--config=tenure.toml"], token=token, first_start=True)
     member.start().wait_until_serving()
     hooks = {
         "PYTHONPATH": str(HERE),

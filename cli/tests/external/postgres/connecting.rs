@@ -41,7 +41,7 @@ fn role_needs_its_password_and_a_schema() {
     fs::set_permissions(folder.path("etc/pgpass"), fs::Permissions::from_mode(0o600)).unwrap();
     let settings = format!("store.url = \"{}?passfile=pgpass\"\n", database.url_for("app"));
     fs::write(folder.path("etc/tenure.toml"), settings).unwrap();
-    assert_eq!(folder.serve("--config etc/tenure.toml").held("a"), Some(held));
+    assert_eq!(folder.serve("--dev --config etc/tenure.toml").held("a"), Some(held));
 
     database.psql("CREATE ROLE reader LOGIN IN ROLE pg_read_all_data").unwrap();
     refuses(&database.url_for("reader"), 2, "GRANT");
@@ -108,7 +108,7 @@ fn key_value_form_works_and_its_password_is_never_shown() {
     let (folder, database) = (Folder::new(), Database::start().unwrap());
     let pairs = format!("host=127.0.0.1 port={} user=postgres password='hunter 2hunter'", database.port());
     fs::write(folder.path("store.toml"), format!("store.url = {pairs:?}\n")).unwrap();
-    let server = folder.serve("--config store.toml --log-level trace");
+    let server = folder.serve("--dev --config store.toml --log-level trace");
     server.claim("a");
     assert!(!server.log().contains("hunter"));
 

@@ -1,4 +1,4 @@
-//! A server creates a cluster with a configured id only at its first start.
+//! A server creates a cluster only at its first start.
 // promise:postgresql
 
 use std::fs;
@@ -51,16 +51,19 @@ fn folder_from_init_creates_its_cluster_once() {
 }
 
 #[test]
-fn configured_id_needs_the_flag_on_an_empty_schema() {
-    let (folder, database) = (Folder::new(), Database::start().unwrap());
-    let flags = format!("--store {} --cluster {:032x}", database.url(), 7);
-    refuses(&folder, &flags);
-    database.psql(&done(folder.command("sql"))).unwrap();
-    refuses(&folder, &flags);
-    assert_eq!(database.psql("TABLE tenure.about").unwrap(), "");
+fn empty_schema_needs_the_flag_and_later_starts_refuse_it() {
+    for id in [String::new(), format!("--cluster {:032x}", 7)] {
+        let (folder, database) = (Folder::new(), Database::start().unwrap());
+        let flags = format!("--store {} --insecure-no-authentication {id}", database.url());
+        refuses(&folder, &flags);
+        database.psql(&done(folder.command("sql"))).unwrap();
+        refuses(&folder, &flags);
+        assert_eq!(database.psql("TABLE tenure.about").unwrap(), "");
 
-    let first = folder.serve(&format!("{flags} --first-start"));
-    let held = first.claim("a");
-    assert!(first.log().contains("omit --first-start"));
-    assert_eq!(folder.serve(&flags).held("a"), Some(held));
+        let first_flags = format!("{flags} --first-start");
+        let first = folder.serve(&first_flags);
+        let held = first.claim("a");
+        assert!(exits(2, folder.serve_command(&first_flags)).contains("Remove --first-start"));
+        assert_eq!(folder.serve(&flags).held("a"), Some(held));
+    }
 }

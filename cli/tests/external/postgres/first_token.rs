@@ -21,7 +21,7 @@ fn restored(folder: &Folder, database: &Database, name: &str, flags: &str) -> [M
         [format!("--data {name} --allow-volatile-data"), format!("--store {}?schema={name}", database.url())];
     stores.map(|store| {
         done(folder.command(&format!("restore backup {store} {flags}")));
-        folder.serve(&format!("--config plain.toml --peer-listen 127.0.0.1:0 {store}"))
+        folder.serve(&format!("--config plain.toml {store}"))
     })
 }
 

@@ -93,10 +93,10 @@ fn killed_restore_can_be_repeated() {
     killed_at_each_step(restore, |_| {
         if database.psql("SELECT count(*) FROM tenure.snapshots").is_ok_and(|count| count == "0") {
             assert!(!folder.path("new").exists());
-            assert!(exits(1, folder.serve_command(&format!("--store {url}"))).contains("restore"));
+            assert!(exits(1, folder.serve_command(&format!("--dev --store {url}"))).contains("restore"));
             refusals += 1;
         }
     });
     assert!(refusals > 0, "no kill left an unfinished schema");
-    assert_restored(&folder.serve("--config new/tenure.toml"), "a");
+    assert_restored(&folder.serve("--config new/tenure.toml --insecure-no-authentication"), "a");
 }

@@ -55,7 +55,7 @@ fn certificate_of_the_database_is_verified() {
     };
     let database = Database::start_with(&options).unwrap();
     let url = format!("{}?sslmode=verify-full&sslrootcert=pki/ca", database.url());
-    let message = exits(2, folder.serve_command(&format!("--store {url}/peer.crt")));
+    let message = exits(2, folder.serve_command(&format!("--dev --store {url}/peer.crt")));
     assert!(message.contains("sslrootcert"), "{message}");
     folder.serve_store(&format!("{url}/client.crt")).claim("a");
 }

@@ -67,7 +67,7 @@ fn service_file_keeps_a_server_from_starting() {
     let (folder, database) = (Folder::new(), Database::start().unwrap());
     fs::write(folder.path(".pg_service.conf"), "[app]\ndbname=template1\n").unwrap();
     let mut command =
-        folder.serve_command(&format!("--store postgres://postgres@127.0.0.1:{}", database.port()));
+        folder.serve_command(&format!("--dev --store postgres://postgres@127.0.0.1:{}", database.port()));
     command.env("PGSERVICE", "app");
     assert!(exits(2, command).contains("PGSERVICE"));
     assert_eq!(database.psql("SELECT to_regnamespace('tenure')").unwrap(), "");

@@ -98,7 +98,8 @@ fn keys_are_not_shared_without_peer_tls() {
     for file in voters.folders.iter().map(|folder| folder.join("tenure.toml")) {
         let text = fs::read_to_string(&file).unwrap();
         let plain = text.lines().filter(|line| !line.contains("/peer.") && *line != "[peer.tls]");
-        fs::write(file, plain.collect::<Vec<_>>().join("\n")).unwrap();
+        let lines = Vec::from_iter(["insecure_plain_listener = true"].into_iter().chain(plain));
+        fs::write(file, lines.join("\n")).unwrap();
     }
     let [one, two, _three] = start(&voters.folders);
     let ticket = shared_ticket(&one, &one);

@@ -6,7 +6,7 @@ import { messageOf } from "../runtime/thrown.js";
 import { parseEndpoint } from "../settings/endpoints.js";
 
 export const ATTACH_REMEDY =
-  "run `tenure test-server --listen 0.0.0.0:7400` in a container, " +
+  "run `tenure test-server --listen 0.0.0.0:7400 --insecure-plain-listener` in a container, " +
   "and set TENURE_TEST_SERVER to its published HOST:PORT";
 
 /** A server that the kit has started, or a shared one. */

@@ -8,7 +8,7 @@ from ..configuration.settings import endpoints_of
 
 VARIABLE = "TENURE_TEST_SERVER"
 REMEDY = (
-    "run `tenure test-server --listen 0.0.0.0:7400` in a container, "
+    "run `tenure test-server --listen 0.0.0.0:7400 --insecure-plain-listener` in a container, "
     f"and set {VARIABLE} to its published HOST:PORT"
 )
 

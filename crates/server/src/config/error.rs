@@ -116,6 +116,17 @@ pub enum ConfigError {
     },
     /// No data folder is configured.
     NoData,
+    /// The client port has no way to authenticate callers, and no flag accepts that.
+    NoAuthentication,
+    /// The peer port has no TLS, and no flag accepts that.
+    NoPeerAuthentication,
+    /// A URL on the command line has a password.
+    PasswordInFlag {
+        /// The flag.
+        flag: &'static str,
+        /// The variable that can replace it.
+        variable: &'static str,
+    },
     /// A certificate, key or CA file is unusable. Only `check_file` returns this: a starting server
     /// reads these files later.
     Tls(TlsError),
@@ -201,6 +212,21 @@ impl ConfigError {
             ConfigError::NoData => f.write_str(
                 "no data folder: give --data DIR, TENURE_DATA or `data` in the file, or use --dev to \
                  try Tenure out. To keep the leases in PostgreSQL instead, give --store URL",
+            ),
+            ConfigError::NoAuthentication => f.write_str(
+                "not started, because no authentication is configured: every user of this machine could \
+                 take any lease, or download a backup. Use a configuration from `tenure init`, or --dev to \
+                 try Tenure out. To serve without authentication, pass --insecure-no-authentication",
+            ),
+            ConfigError::NoPeerAuthentication => f.write_str(
+                "not started, because the peer port has no TLS: every user of this machine could act as a \
+                 member. Set peer.tls.cert, peer.tls.key and peer.tls.ca (`tenure init` creates the \
+                 files), or pass --insecure-plain-listener",
+            ),
+            ConfigError::PasswordInFlag { flag, variable } => write!(
+                f,
+                "not started, because {flag} has a password, and every user of this machine can read a \
+                 command line. Put the URL into {variable}, or the password into a password file"
             ),
             ConfigError::Tls(error) => write!(f, "{error}"),
             ConfigError::DevBeyondLoopback { key, listen } => write!(

@@ -84,10 +84,10 @@ keys! {
     "insecure_plain_listener" = Fixed(r#"false"#): "If true, clients and members may connect from other machines without TLS. No certificate \
          identifies them, so anyone who reaches the port may be able to take any lease. Default false.";
     "insecure_no_authentication" = Fixed(r#"false"#): "If true, the client port does not authenticate callers, even if TLS or auth.first_token is set. \
-         Anyone who reaches the port may do anything. Default false.";
+         Anyone who reaches the port may do anything. Default false, so a server without --dev needs TLS, \
+         auth.first_token or auth.bindings.";
     "auth.first_token" = Varies(r#""0123456789abcdef-00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff-admin""#): "The hash of the token that `tenure init` created for the first operator, as ID-HASH-NAME. The \
-         token is installed once, if the cluster has no other. Without TLS, clients must authenticate only \
-         if this or auth.bindings is set. Default: none.";
+         token is installed once, if the cluster has no other. Default: none.";
     "auth.bindings" = Varies(r#"[]"#): "The roles of JWTs, and of certificates with a common name or a SPIFFE ID: one [[auth.bindings]] table \
          for each, or an inline array in the variable. Use the same list on every member. Default: none.";
     "auth.prefer_exact_bindings" = Fixed(r#"false"#): "If true, a binding without a * wins over the patterns that match the same identity. Otherwise, \
@@ -133,8 +133,7 @@ keys! {
     "accept_torn_tail" = Varies(r#"false"#): "If true, a single voter may truncate a damaged end of its log even if it may have acknowledged \
          those entries. Default false, or true with --dev if there are no other voters.";
     "cluster" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The id of the cluster that the data folder, or the schema of store.url, must belong to: 32 \
-         hexadecimal digits. With this setting, a server creates its cluster in an empty schema only at a first \
-         start. Default: the id that is stored there.";
+         hexadecimal digits. Default: the id that is stored there, or a random one at a first start.";
     "member" = Varies(r#"1"#): "The id of the member that the data folder must belong to, from 1. Default: the id in the data \
          folder, or 1 for a new folder.";
     "upgrade.postpone" = Fixed(r#"false"#): "If true on any member, the cluster does not finish an upgrade by itself, so that you can still \

@@ -17,6 +17,7 @@ mod check;
 mod client_urls;
 mod cluster_name;
 mod error;
+mod exposure;
 mod former;
 mod juju;
 mod keys;
@@ -133,9 +134,9 @@ pub struct Config {
     pub peer_addresses: BTreeMap<u64, String>,
     /// A new member waits until it is added to a cluster.
     pub peer_join: bool,
-    /// This is the member's first start, so it may bootstrap the configured cluster.
+    /// This is the member's first start, so it may create a cluster.
     pub first_start: bool,
-    /// Every start before this Unix time, in seconds, may bootstrap the configured cluster.
+    /// Every start before this Unix time, in seconds, may create a cluster.
     pub first_start_until: Option<i64>,
     /// Where `tenure init --store` may have left its permit for the first start.
     pub(crate) permit: Option<PathBuf>,
@@ -271,13 +272,14 @@ impl Config {
             listen: listen.or_else(|| Some("127.0.0.1:0".to_owned())),
             insecure_plain_listener: true,
             allow_volatile_data: true,
+            first_start: true,
             log_level: Some("error".to_owned()),
             ..Flags::default()
         };
         Ok(Config { extend_after_max: Some(TEST_EXTEND_AFTER), ..Config::load_with(&flags, &|_| None)? })
     }
 
-    /// Whether a flag lets this start bootstrap the configured cluster.
+    /// Whether a flag lets this start create a cluster.
     pub(crate) fn may_bootstrap(&self) -> bool {
         self.first_start || self.dev || self.first_start_until.is_some_and(|until| wall_seconds() < until)
     }
@@ -402,8 +404,7 @@ impl Config {
         }
     }
 
-    /// Whether the client port authenticates callers. By default it does if TLS, a first token or a
-    /// binding is configured.
+    /// Whether the client port authenticates callers.
     pub(crate) fn authenticates(&self) -> bool {
         self.has_credentials() && !self.dev && !self.insecure_no_authentication
     }

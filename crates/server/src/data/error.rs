@@ -95,19 +95,26 @@ pub enum DataError {
     },
     /// The folder has no identity, so the member would bootstrap a cluster that may already exist.
     #[error(
-        "{path} has no data, but the configuration names cluster {cluster:032x}; nothing was changed. If \
-         this member has run before, its disk is missing: mount it, or put the folder back. If the data \
-         is lost, replace the member with `tenure members invite`. Only if this cluster has never run, \
-         start each of its initial members once with --first-start, or with a future time in \
-         --first-start-until"
+        "{path} has no data; nothing was changed, because an empty cluster would grant leases that may \
+         still be held. If this member has run before, its disk is missing: mount it, or put the folder \
+         back. If the data is lost, {}. Only if this cluster has never run, start each of its initial \
+         members once with --first-start, or with a future time in --first-start-until",
+        if *is_alone { "restore a backup" } else { "replace the member with `tenure members invite`" }
     )]
     NeedsFirstStart {
         /// The folder.
         path: PathBuf,
-        /// The configured cluster.
-        cluster: u128,
         /// Whether the member would be the only voter.
         is_alone: bool,
+    },
+    /// `--first-start` was given to a member that has run.
+    #[error(
+        "{path} has a member's data, so this is not its first start; nothing was changed. Remove \
+         --first-start: after a loss of the disk, that flag would create an empty cluster"
+    )]
+    NotFirstStart {
+        /// The folder.
+        path: PathBuf,
     },
     /// The folder belongs to a different cluster or member than the configured one.
     #[error(

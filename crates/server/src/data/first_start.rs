@@ -2,18 +2,17 @@
 //!
 //! An empty folder looks the same before the first start and after a disk was lost or not mounted.
 //! In the second case, a new bootstrap would grant leases that are still held, and reuse their
-//! tokens. A cluster with a configured id therefore bootstraps only on request:
+//! tokens. A member therefore bootstraps only on request:
 //!
 //! ```text
-//!   the folder has an identity ───────────▶ continue (from `tenure init` or an earlier start)
-//!   it has none, and the configuration
-//!       has peer.join ────────────────────▶ wait to be added to a cluster
-//!       names no cluster ─────────────────▶ bootstrap with a random id
-//!       names one, --first-start or --dev ▶ bootstrap it
-//!       names one ────────────────────────▶ refuse to start
+//!   the folder has an identity ───────▶ continue (from `tenure init` or an earlier start)
+//!   it has none, with peer.join ──────▶ wait to be added to a cluster
+//!   it has none, with --first-start ──▶ bootstrap, as with --dev
+//!   it has none ──────────────────────▶ refuse to start
 //! ```
 //!
-//! `--first-start-until TIME` counts as `--first-start` before that time.
+//! `--first-start-until TIME` counts as `--first-start` before that time. A member that has run
+//! refuses `--first-start` itself, so that the flag cannot stay in a deployment.
 //!
 //! A member writes its identity before it contacts the others. So a first start that was
 //! interrupted, even while it waited for the other voters, resumes without the flag. If only one
@@ -21,17 +20,21 @@
 
 use std::path::Path;
 
-use super::DataError;
+use super::{DataError, Identity};
 use crate::config::Config;
 
-/// Refuses to bootstrap the configured cluster unless the operator has declared it new.
+/// Refuses to bootstrap a cluster unless the operator has declared it new.
 pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
-    let is_allowed = config.may_bootstrap() || config.peer_join;
-    match config.cluster.filter(|_| !is_allowed) {
-        Some(cluster) => {
-            let is_alone = config.peer_voters.len() <= 1;
-            Err(DataError::NeedsFirstStart { path: root.to_owned(), cluster, is_alone })
-        }
-        None => Ok(()),
+    if config.may_bootstrap() || config.peer_join {
+        return Ok(());
     }
+    Err(DataError::NeedsFirstStart { path: root.to_owned(), is_alone: config.peer_voters.len() <= 1 })
+}
+
+/// Refuses `--first-start` for a member that has run.
+pub(super) fn check_flag(root: &Path, config: &Config, identity: Identity) -> Result<(), DataError> {
+    if config.first_start && identity.begun && !config.dev {
+        return Err(DataError::NotFirstStart { path: root.to_owned() });
+    }
+    Ok(())
 }

@@ -76,12 +76,7 @@ impl DataFolder {
         let lock = Lock::take(&root)?;
         mark::check_none(&root)?;
         let identity = identity::open(&root, config)?;
-        if config.first_start && identity.begun {
-            tracing::warn!(
-                "--first-start is set, but this member has run before: remove the flag, or a start \
-                 without the disk will bootstrap the cluster again"
-            );
-        }
+        first_start::check_flag(&root, config, identity)?;
         for inner in ["log", "snapshots"] {
             make_private(&root.join(inner))?;
         }

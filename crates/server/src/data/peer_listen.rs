@@ -4,7 +4,7 @@
 //! next start. So an address given with `--peer-listen` stays in effect until another is given.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use super::DataError;
@@ -22,7 +22,8 @@ pub(crate) fn peer_listen_of(root: &Path) -> Option<SocketAddr> {
 /// The stored address, if the security settings of `config` allow listening there.
 pub(crate) fn remembered(config: &Config) -> Option<SocketAddr> {
     let is_secured = !config.dev && (config.peer_tls.is_some() || config.insecure_plain_listener);
-    peer_listen_of(&config.data).filter(|address| address.ip().is_loopback() || is_secured)
+    let is_allowed = |ip: IpAddr| is_secured || (ip.is_loopback() && config.allows_open_ports());
+    peer_listen_of(&config.data).filter(|address| is_allowed(address.ip()))
 }
 
 /// Stores the address.

@@ -13,7 +13,7 @@ use crate::parsers::edits::{edited_text, edits_of_text, within_bounds};
 
 pub(super) fn config(data: &Path) -> Config {
     let flags = Flags { data: Some(data.to_owned()), allow_volatile_data: true, ..Flags::default() };
-    Config::load(&flags).unwrap()
+    Config { first_start_until: Some(i64::MAX), ..Config::load(&flags).unwrap() }
 }
 
 fn mode(path: &Path) -> u32 {
@@ -129,7 +129,7 @@ fn another_cluster_or_member_is_refused_with_both_ids() {
 fn named(root: &Path, others: u64) -> Config {
     let voters = (1..=others + 1).map(|id| (id, format!("m{id}:7401"))).collect();
     let peer_voters = if others == 0 { BTreeMap::new() } else { voters };
-    Config { cluster: Some(7), member: Some(1), peer_voters, ..config(root) }
+    Config { cluster: Some(7), member: Some(1), peer_voters, first_start_until: None, ..config(root) }
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn configured_cluster_bootstraps_only_with_first_start() {
         let root = parent.path().join(others.to_string());
         let plain = named(&root, others);
         let refused = DataFolder::open(&plain).unwrap_err();
-        assert!(matches!(refused, DataError::NeedsFirstStart { cluster: 7, .. }), "{refused}");
+        assert!(matches!(refused, DataError::NeedsFirstStart { .. }), "{refused}");
         assert!(refused.to_string().contains("--first-start"), "{refused}");
         assert!(!root.exists(), "nothing may be created under an unmounted mount point");
         // An empty mount point.

@@ -67,6 +67,7 @@ impl Server {
     /// # Errors
     /// The server could not start. Everything that it opened is closed again.
     pub fn start(config: &Config) -> Result<Server, ServeError> {
+        config.check_exposure()?;
         let system = |what| move |error| ServeError::System { what, error };
         let runtime = super::client_threads::runtime().map_err(system("creating the runtime for clients"))?;
         let Certificates { client: tls, peer: peer_tls, all: certificates } = Certificates::load(config)?;

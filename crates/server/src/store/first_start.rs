@@ -2,16 +2,16 @@
 //!
 //! Such a schema looks the same before the first start, after a mistake in the URL, and after the
 //! database was lost. In the last two cases, an empty cluster would grant leases that are still
-//! held. Clients could not tell, because it would have the old id.
+//! held.
 //!
 //! ```text
-//!   the configuration names no cluster ────────▶ create one with a random id
-//!   it names one, with --first-start or --dev ─▶ create it
-//!   it names one, and there is a valid permit ─▶ create it
-//!   it names one ──────────────────────────────▶ refuse to start
+//!   --first-start or --dev ──────────────────────▶ create it
+//!   a valid permit for the configured cluster ───▶ create it
+//!   otherwise ───────────────────────────────────▶ refuse to start
 //! ```
 //!
-//! `--first-start-until TIME` counts as `--first-start` before that time.
+//! `--first-start-until TIME` counts as `--first-start` before that time. A server refuses
+//! `--first-start` itself once the cluster exists, so that the flag cannot stay in a deployment.
 //!
 //! The *permit* is a file that `tenure init --store` writes next to `tenure.toml`. A server deletes
 //! it once the cluster exists. Unused copies of the folder keep theirs, so a permit also names one
@@ -52,9 +52,12 @@ pub(crate) fn permit(cluster: u128, url: &Url) -> String {
 
 /// Checks that the server may create its cluster at `url`. The error says why not.
 pub(super) fn check(config: &Config, url: &Url) -> Result<(), String> {
-    let Some(cluster) = config.cluster.filter(|_| !config.may_bootstrap()) else { return Ok(()) };
+    if config.may_bootstrap() {
+        return Ok(());
+    }
     // `tenure init --system` links to a folder that the service can write.
-    let Some(path) = config.permit.as_ref().and_then(|path| path.canonicalize().ok()) else {
+    let path = config.permit.as_ref().and_then(|path| path.canonicalize().ok());
+    let Some((cluster, path)) = config.cluster.zip(path) else {
         return Err(format!("there is no file {PERMIT_FILE} from `tenure init`"));
     };
     check_permit(&path, cluster, url).map_err(|fault| format!("{} {fault}", path.display()))

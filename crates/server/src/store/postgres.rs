@@ -44,7 +44,7 @@ async fn start(
     address: String,
     opened: &OnceLock<Postgres>,
 ) -> Result<Startup<Member<Process>>, ServeError> {
-    let database = open_schema(config, url).await.map_err(DatabaseError::from)?;
+    let database = open_schema(config, url).await?;
     opened.get_or_init(|| database.clone());
     for warning in database.durability_warnings().await.map_err(DatabaseError::from)? {
         tracing::warn!("{warning}");
@@ -75,7 +75,10 @@ async fn start(
 }
 
 /// Opens the cluster's schema, and creates it only at a first start.
-async fn open_schema(config: &Config, url: &Url) -> Result<Postgres, database::Error> {
+async fn open_schema(config: &Config, url: &Url) -> Result<Postgres, DatabaseError> {
+    if config.first_start && !config.dev && database::inspect_store(url, config.cluster).await.is_ok() {
+        return Err(DatabaseError::NotFirstStart);
+    }
     let database = match first_start::check(config, url) {
         Ok(()) => Postgres::open(url, config.cluster).await?,
         Err(reason) => {
@@ -88,12 +91,6 @@ async fn open_schema(config: &Config, url: &Url) -> Result<Postgres, database::E
         }
     };
     first_start::finish(config);
-    if config.first_start {
-        tracing::warn!(
-            "the cluster exists now: omit --first-start from later starts, or a wrong URL or a lost database \
-             would start an empty cluster with the same id"
-        );
-    }
     Ok(database)
 }
 

@@ -12,7 +12,7 @@ use replica::{BootstrapMode, Handle, Member, Options, Parts, Peer, WriteMark};
 
 use super::replica_thread::{EXIT_BROKEN, PeerListener, Replica, ReplicaThread, Startup};
 use super::{Process, Store, bind_peer_port, start_clock};
-use crate::config::{Config, PEER_LISTEN_DEFAULT};
+use crate::config::{Config, ConfigError, PEER_LISTEN_DEFAULT};
 use crate::data::{DataFolder, has_joined, remembered_peer_listen};
 use crate::error::ServeError;
 use crate::os::files;
@@ -25,6 +25,9 @@ pub(super) fn open(
     peer_tls: Option<Arc<ReloadingCert<PeerConfigs>>>,
 ) -> Result<Store, ServeError> {
     let listener = listen_for_peers(config)?;
+    if listener.is_some() && peer_tls.is_none() && !config.allows_open_ports() {
+        return Err(ConfigError::NoPeerAuthentication.into());
+    }
     let peer_address = listener.as_ref().and_then(|listener| listener.local_addr().ok());
     // The port is bound first, so that no data folder is created if the port is in use.
     let data = DataFolder::open(config)?;
