@@ -193,9 +193,6 @@ impl Restore {
             output.next_token.clone(),
         ];
         print(self.json.format(), TITLES, &[row], &output)?;
-        for fallback in database::fallbacks() {
-            say(format!("{fallback}; set sslmode=require to forbid that"));
-        }
         if restored.kept > 0 {
             say(format!(
                 "grants that have keys ({}) were not ended: their etcd locks stay taken for one full ttl, \

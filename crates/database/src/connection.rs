@@ -15,7 +15,6 @@ use tokio_postgres::{AsyncMessage, Client, Config, Row, Socket, Statement};
 
 use crate::backend_key::announced_process_id;
 use crate::error::Error;
-use crate::fallback::Fallback;
 
 /// Plans each prepared statement once, and with an index. A plan that is made while the log is
 /// short would otherwise scan the whole log later. JIT is off because the planner gives disabled
@@ -30,8 +29,6 @@ pub struct Connection {
     /// The task that owns the socket.
     task: AbortHandle,
     warnings: Arc<AtomicU64>,
-    /// Keeps a fallback to plain text on record while the connection is open.
-    pub(crate) fallback: Option<Fallback>,
     /// False once `pg_control_system` has failed on this connection.
     pub(crate) reads_system_identifier: AtomicBool,
     /// False once the functions that give the timeline have failed on this connection.
@@ -65,7 +62,6 @@ impl Connection {
             client,
             task: task.abort_handle(),
             warnings,
-            fallback: None,
             reads_system_identifier: AtomicBool::new(true),
             reads_timeline: AtomicBool::new(true),
             application_name,

@@ -333,6 +333,14 @@ impl Host {
         (self.address.map_or_else(|| self.name.clone(), |address| address.to_string()), self.port)
     }
 
+    /// Whether the traffic to this host stays on this machine.
+    pub(crate) fn is_local(&self) -> bool {
+        match self.address.or_else(|| self.name.parse().ok()) {
+            Some(address) => address.to_canonical().is_loopback(),
+            None => self.name.eq_ignore_ascii_case("localhost") || self.socket_folder().is_some(),
+        }
+    }
+
     /// The folder of the Unix socket, or `None` for a TCP host.
     pub(crate) fn socket_folder(&self) -> Option<&str> {
         /// Linux distributions compile this default into libpq. Upstream's is /tmp.

@@ -164,7 +164,8 @@ impl AuthServer {
             secret.hash_hex()
         );
         std::fs::write(&file, text).unwrap();
-        let config = Config::load(&Flags { config: Some(file), first_start: true, ..Flags::default() }).unwrap();
+        let config =
+            Config::load(&Flags { config: Some(file), first_start: true, ..Flags::default() }).unwrap();
         let member = AuthServer {
             server: Some(Server::start(&config).unwrap()),
             admin: secret.reveal(),

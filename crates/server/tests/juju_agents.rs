@@ -28,7 +28,8 @@ impl AuthServer {
              [juju]\nenabled = true\nagent_ratelimit_max = 0\n"
         );
         fs::write(&file, text).unwrap();
-        let config = Config::load(&Flags { config: Some(file), first_start: true, ..Flags::default() }).unwrap();
+        let config =
+            Config::load(&Flags { config: Some(file), first_start: true, ..Flags::default() }).unwrap();
         let server = Some(Server::start(&config).unwrap());
         let member = AuthServer { server, folder, admin: secret.reveal() };
         until("the first token is accepted", || member.ask("GET /v1/tokens", "").status == 200);

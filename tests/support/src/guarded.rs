@@ -37,7 +37,8 @@ impl Guarded {
              [auth]\nfirst_token = \"{first}\"\n[audit]\nfile = \"audit.jsonl\"\n{more}"
         );
         fs::write(&file, text).unwrap();
-        let mut config = Config::load(&Flags { config: Some(file), first_start: true, ..Flags::default() }).unwrap();
+        let mut config =
+            Config::load(&Flags { config: Some(file), first_start: true, ..Flags::default() }).unwrap();
         change(&mut config);
         let server = Some(Server::start(&config).unwrap());
         let guarded = Guarded { server, folder, admin: secret.reveal() };

@@ -51,7 +51,6 @@ pub(super) fn evaluate(machine: &Diagnostics, ttl_ms: u64) -> Vec<Finding> {
     }
     if let Some(state) = &machine.database {
         findings.push(database_schema(state, machine.uses_database));
-        findings.extend(database_tls(state));
     }
     findings.push(clock_rate(machine));
     findings.extend(machine.peers.iter().filter_map(clock_offset));
@@ -192,16 +191,6 @@ fn database_schema(state: &DatabaseState, is_store: bool) -> Finding {
         }
     };
     Finding::new("database", severity, message, state.remedy.as_deref().unwrap_or_default())
-}
-
-/// A finding for each fallback to plain text.
-fn database_tls(state: &DatabaseState) -> Vec<Finding> {
-    let finding =
-        |severity, message| Finding::new("database_tls", severity, message, database::FALLBACK_REMEDY);
-    if state.fallbacks.is_empty() && state.error.is_none() {
-        return vec![finding(Severity::Ok, "no connection fell back to plain text".to_owned())];
-    }
-    state.fallbacks.iter().map(|fallback| finding(Severity::Warning, fallback.clone())).collect()
 }
 
 fn clock_rate(machine: &Diagnostics) -> Finding {

@@ -1,65 +1,23 @@
-//! Only connections to the database may use TLS 1.2 or fall back to plain text.
+//! Only connections to the database may use TLS 1.2.
 
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 
-use database::temporary::Options;
 use rustls::version::TLS12;
 use rustls::{
     AlertDescription, ClientConfig, ClientConnection, PeerIncompatible, RootCertStore, ServerConfig,
     ServerConnection,
 };
-use support::folder::{Folder, exits, until};
+use support::folder::{Folder, exits};
 use support::{Database, Process, done};
 
 use super::finding;
 
-const FALLBACK: &str = "fell back to plain text";
-
 /// The error of a handshake that must fail.
 fn tls_error(result: std::io::Result<(usize, usize)>) -> rustls::Error {
     result.unwrap_err().downcast().unwrap()
-}
-
-#[test]
-fn fallback_to_plain_text_is_reported() {
-    let folder = Folder::new();
-    done(folder.command("init pki"));
-    let read =
-        |name: &str| (name.to_owned(), fs::read_to_string(folder.path("pki/node").join(name)).unwrap());
-    let options = Options {
-        settings: vec!["ssl = on".to_owned(), "ssl_max_protocol_version = 'TLSv1.2'".to_owned()],
-        files: vec![read("server.crt"), read("server.key")],
-        ..Options::default()
-    };
-    let (secure, plain) = (Database::start_with(&options).unwrap(), Database::start().unwrap());
-    let (secure, plain) = (secure.url(), plain.url());
-    for (flags, cause) in [
-        (format!("--store {secure}"), None),
-        (format!("--store {plain}?sslmode=disable"), None),
-        (format!("--store {plain}"), Some("offers no TLS")),
-        (format!("--store {secure}?sslrootcert=pki/ca/peer.crt"), Some("certificate")),
-        (format!("--mirror-postgres {plain}?schema=mirror"), Some("offers no TLS")),
-    ] {
-        let server = folder.serve(&format!("--dev {flags}"));
-        until("the fallback is logged", || cause.is_none() || server.log().contains(FALLBACK));
-        let log = server.log();
-        let line = log.lines().find(|line| line.contains(FALLBACK));
-        assert_eq!(line.is_some(), cause.is_some(), "{flags}");
-        assert!(line.unwrap_or_default().contains(cause.unwrap_or_default()), "{flags}");
-        let (severity, message) = finding(server.command("doctor"), "database_tls");
-        assert_eq!(severity, if cause.is_some() { "warning" } else { "ok" }, "{flags}");
-        assert!(message.contains(cause.unwrap_or_default()), "{message}");
-        if flags.starts_with("--mirror") {
-            done(server.command("backup backup"));
-        }
-        server.stop();
-    }
-    assert!(
-        exits(0, folder.command(&format!("restore backup --store {plain}?schema=new"))).contains(FALLBACK)
-    );
 }
 
 #[test]

@@ -16,22 +16,18 @@ mod verifier;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::time::timeout;
-use tokio_postgres::config::SslMode;
 use tokio_postgres::{Config, NoTls};
 
 use crate::connection::Connection;
 use crate::error::{Error, ErrorKind};
-use crate::fallback::{Fallback, HandshakeProbe};
-use crate::parameters::{Environment, Host, process_environment};
+use crate::parameters::{Environment, process_environment};
 use crate::url::Url;
-use settings::Settings;
+use settings::{Settings, Target};
 use tls::Tls;
 
 /// How long an attempt runs alone before the next host or address is tried as well. Without this, a
@@ -101,46 +97,34 @@ where
     Err(errors.into_values().reduce(Error::merge).unwrap_or_else(|| unreachable("the host has no address")))
 }
 
-async fn connect_host(settings: &Settings, (host, config): &(Host, Config)) -> Result<Connection, Error> {
+async fn connect_host(settings: &Settings, target: &Target) -> Result<Connection, Error> {
+    let Target { host, config, tls } = target;
     let attempt = async {
         if host.socket_folder().is_some() {
             return require_writable(Connection::open(config, NoTls).await?).await;
         }
         let addresses = tokio::net::lookup_host(host.tcp_target()).await.map_err(unreachable)?;
         let addresses = Vec::from_iter(addresses);
-        let attempt =
-            |index: usize| connect_tcp(host, config.clone(), addresses[index].ip(), settings.tls.as_ref());
+        let attempt = |index: usize| connect_tcp(config.clone(), addresses[index].ip(), tls.as_ref());
         first_success(addresses.len(), attempt).await
     };
     within(settings.timeout, attempt).await.map_err(|error| error.context(format!("PostgreSQL at {host}")))
 }
 
-async fn connect_tcp(
-    host: &Host,
-    mut config: Config,
-    address: IpAddr,
-    tls: Option<&Tls>,
-) -> Result<Connection, Error> {
+async fn connect_tcp(mut config: Config, address: IpAddr, tls: Option<&Tls>) -> Result<Connection, Error> {
     config.hostaddr(address);
     let Some(tls) = tls else { return require_writable(Connection::open(&config, NoTls).await?).await };
-    let has_begun = Arc::new(AtomicBool::new(false));
-    let probe = HandshakeProbe { connector: tls.connector.clone(), has_begun: Arc::clone(&has_begun) };
-    let first = Connection::open(config.ssl_mode(tls.mode), probe).await;
-    let mut tls_failure = (!has_begun.load(Ordering::Relaxed)).then(|| "the server offers no TLS".to_owned());
-    let mut connection = match (first, tls.fallback) {
+    let first = Connection::open(config.ssl_mode(tls.mode), tls.connector.clone()).await;
+    let connection = match (first, tls.fallback) {
         (Err(first), Some(mode)) if matches!(first.kind(), ErrorKind::Tls | ErrorKind::Authentication) => {
-            tls_failure
-                .get_or_insert_with(|| format!("the attempt with TLS failed: {}", first.description()));
             let second = Connection::open(config.ssl_mode(mode), tls.connector.clone()).await;
             second.map_err(|second| first.merge(second))?
         }
+        (Err(error), _) if tls.is_default && error.kind() == ErrorKind::Tls => {
+            return Err(tls::explain_default(error));
+        }
         (first, _) => first?,
     };
-    if let Some(cause) = tls_failure.filter(|_| tls.mode == SslMode::Prefer) {
-        let description =
-            format!("the connection to PostgreSQL at {host} fell back to plain text, because {cause}");
-        connection.fallback = Some(Fallback::report(description));
-    }
     require_writable(connection).await
 }
 

@@ -15,19 +15,28 @@ use crate::parameters::{Environment, Host, Parameters};
 
 /// Everything that a connection attempt needs.
 pub(super) struct Settings {
-    /// Each host, with its configuration for an unencrypted connection.
-    pub(super) hosts: Vec<(Host, Config)>,
-    pub(super) tls: Option<Tls>,
+    pub(super) hosts: Vec<Target>,
     /// The time limit for one host, including DNS, TLS and authentication.
     pub(super) timeout: Duration,
     /// Why the password file was of no use. Reported only if authentication fails.
     pub(super) passfile_error: Option<Error>,
 }
 
+/// One host, and how to connect to it.
+pub(super) struct Target {
+    pub(super) host: Host,
+    /// The configuration for an unencrypted connection.
+    pub(super) config: Config,
+    /// `None` for a Unix socket, and for `sslmode=disable`.
+    pub(super) tls: Option<Tls>,
+}
+
 impl Settings {
     /// Reads files, and may block.
     pub(super) fn load(parameters: Parameters, environment: &Environment) -> Result<Settings, Error> {
         let invalid = |error| Error::new(ErrorKind::Configuration, error);
+        // A variable that was set for another program must not turn verification off.
+        let url_has_sslmode = parameters.get("sslmode").is_some();
         let parameters = parameters.with_defaults(environment).map_err(invalid)?;
         let account = || User::from_uid(Uid::effective()).ok().flatten();
         let home = environment("HOME").map(PathBuf::from).or_else(|| Some(account()?.dir));
@@ -52,20 +61,25 @@ impl Settings {
                     Err(error) => passfile_error = Some(error),
                 }
             }
-            hosts.push((host, config));
+            // PostgreSQL has no TLS on Unix sockets, and libpq ignores `sslmode` there.
+            let tls = if host.socket_folder().is_some() {
+                None
+            } else if url_has_sslmode || host.is_local() {
+                Tls::load(&parameters, home.as_deref(), environment)?
+            } else {
+                Tls::verified(&parameters, home.as_deref(), environment)?
+            };
+            hosts.push(Target { host, config, tls });
         }
-        let uses_socket = hosts.iter().any(|(host, _)| host.socket_folder().is_some());
+        let uses_socket = hosts.iter().any(|target| target.host.socket_folder().is_some());
         if uses_socket && parameters.get("requirepeer").is_some() {
             let cause =
                 "requirepeer or PGREQUIREPEER is set, and Tenure cannot check who serves a Unix socket";
             return Err(Error::new(ErrorKind::Configuration, cause)
                 .with_remedy("unset it, and use a socket folder that only PostgreSQL can write"));
         }
-        // PostgreSQL has no TLS on Unix sockets, and libpq ignores `sslmode` there.
-        let uses_tcp = hosts.iter().any(|(host, _)| host.socket_folder().is_none());
-        let tls = if uses_tcp { Tls::load(&parameters, home.as_deref(), environment)? } else { None };
         let timeout = Duration::from_secs(positive(&parameters, "connect_timeout", 5).into());
-        Ok(Settings { hosts, tls, timeout, passfile_error })
+        Ok(Settings { hosts, timeout, passfile_error })
     }
 }
 

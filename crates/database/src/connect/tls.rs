@@ -4,10 +4,14 @@
 //! |---|---|---|---|
 //! | `disable` | no | no | no |
 //! | `allow` | if the server requires it | if there is a root certificate | no |
-//! | `prefer` (default) | if possible | if there is a root certificate | no |
+//! | `prefer` | if possible | if there is a root certificate | no |
 //! | `require` | yes | if there is a root certificate | no |
 //! | `verify-ca` | yes | yes | no |
 //! | `verify-full` | yes | yes | yes |
+//!
+//! Unlike in libpq, a host on another machine gets `verify-full` unless the URL itself has `sslmode`.
+//! Without a root certificate, the system's CAs then verify it. On this machine, the default is
+//! `prefer`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,9 +35,37 @@ pub(super) struct Tls {
     pub(super) mode: SslMode,
     /// The mode of a second attempt, if the server rejects the first.
     pub(super) fallback: Option<SslMode>,
+    /// Whether this is the default for another machine, which the user has not chosen.
+    pub(super) is_default: bool,
+}
+
+/// Adds the ways out to an error of the default for another machine.
+pub(super) fn explain_default(error: Error) -> Error {
+    let remedy = format!(
+        "{}. A database on another machine needs verified TLS, unless the URL says otherwise: set sslrootcert \
+         to its CA's file, or sslmode=disable to send the password and the leases' secrets in plain text",
+        error.remedy()
+    );
+    error.with_remedy(remedy)
 }
 
 impl Tls {
+    /// The default for a host on another machine.
+    pub(super) fn verified(
+        parameters: &Parameters,
+        home: Option<&Path>,
+        environment: &Environment,
+    ) -> Result<Option<Tls>, Error> {
+        let mut parameters = parameters.clone();
+        let invalid = |error| Error::new(ErrorKind::Configuration, error);
+        parameters.set("sslmode", "verify-full").map_err(invalid)?;
+        if File::find("sslrootcert", &parameters, in_home(home, "root.crt")).is_none() {
+            parameters.set("sslrootcert", "system").map_err(invalid)?;
+        }
+        let tls = Tls::load(&parameters, home, environment).map_err(explain_default)?;
+        Ok(tls.map(|tls| Tls { is_default: true, ..tls }))
+    }
+
     /// Reads the certificates. Returns `None` for `sslmode=disable`.
     pub(super) fn load(
         parameters: &Parameters,
@@ -41,8 +73,7 @@ impl Tls {
         environment: &Environment,
     ) -> Result<Option<Tls>, Error> {
         let invalid = |cause: &str| Error::new(ErrorKind::Configuration, cause);
-        let in_home = |name: &str| home.map(|home| home.join(".postgresql").join(name));
-        let find = |name, default| File::find(name, parameters, in_home(default));
+        let find = |name, default| File::find(name, parameters, in_home(home, default));
         let uses_system = parameters.get("sslrootcert") == Some("system");
         let sslmode = parameters.get("sslmode").unwrap_or(if uses_system { "verify-full" } else { "prefer" });
         let checks_name = sslmode == "verify-full";
@@ -76,7 +107,7 @@ impl Tls {
 
         let provider = Arc::new(input::certificate::provider_with_p384());
         let trust = roots.map(|file| {
-            let lists = revocation::lists(parameters, in_home("root.crl"))?;
+            let lists = revocation::lists(parameters, in_home(home, "root.crl"))?;
             Trust::new(certificates(&file)?, lists, Arc::clone(&provider)).map_err(|error| {
                 file.invalid(error).with_remedy(
                     "check this file, and that each revocation list (sslcrl, sslcrldir or root.crl) has version 2",
@@ -113,8 +144,12 @@ impl Tls {
         if is_direct {
             config.alpn_protocols = vec![b"postgresql".to_vec()];
         }
-        Ok(Some(Tls { connector: MakeRustlsConnect::new(config), mode, fallback }))
+        Ok(Some(Tls { connector: MakeRustlsConnect::new(config), mode, fallback, is_default: false }))
     }
+}
+
+fn in_home(home: Option<&Path>, name: &str) -> Option<PathBuf> {
+    home.map(|home| home.join(".postgresql").join(name))
 }
 
 /// The TLS versions that the parameters allow.

@@ -16,8 +16,6 @@ pub struct DatabaseState {
     /// What to do about `error`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
-    /// Where and why connections asked for TLS and continued in plain text.
-    pub fallbacks: Vec<String>,
 }
 
 /// Examines a member's store or mirror.
@@ -60,7 +58,6 @@ impl DatabaseProbe {
         DatabaseState {
             error: error.as_ref().map(|error| error.description().to_owned()),
             remedy: error.as_ref().map(|error| error.remedy().to_owned()),
-            fallbacks: database::fallbacks(),
         }
     }
 }

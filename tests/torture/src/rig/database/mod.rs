@@ -52,7 +52,9 @@ impl Database {
     /// The URL for `tenure serve --store`. It names both servers.
     pub(crate) fn url(&self) -> String {
         let (first, second) = (address(self.primary.node), address(self.standby.node));
-        format!("postgres://tenure@{first}:5432,{second}:5432/postgres?target_session_attrs=read-write")
+        format!(
+            "postgres://tenure@{first}:5432,{second}:5432/postgres?target_session_attrs=read-write&sslmode=disable"
+        )
     }
 
     /// Promotes the standby. The old primary must be down. Commits do not wait for a standby until
