@@ -1,17 +1,18 @@
 //! A connection that is opened on demand, and replaced when it fails.
 //!
 //! ```text
-//!   closed ──a call──▶ connecting ──▶ open ──lost, read-only, or a call was dropped──▶ closed
+//!   closed ──a call──▶ connecting ──▶ open ──idle, lost, read-only, or a call was dropped──▶ closed
 //! ```
 //!
-//! Concurrent calls share the connection, and are pipelined unless it leads to a pooler.
+//! Concurrent calls share the connection, and are pipelined unless it leads to a pooler. An idle
+//! connection closes, so that a follower keeps only the one on which it polls.
 //!
 //! The callers set the time limits: a call that is dropped before its response retires the
 //! connection, which may be black-holed. Connecting continues in a task, so a login may take longer
 //! than any caller waits.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -25,6 +26,8 @@ use crate::url::Url;
 
 /// The time limit for the first statements on a new connection.
 const GREETING_TIME_MAX: Duration = Duration::from_secs(5);
+/// A connection closes after one to two such periods without a call.
+const IDLE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Makes the backend exit if its connection closes while it waits for a lock. Otherwise retired
 /// connections would use up `max_connections` during a `VACUUM FULL`. The setting exists from
@@ -38,7 +41,7 @@ pub(crate) struct Session {
     url: Url,
     owner: Owner,
     /// The lock is fair, so calls keep their order while they wait for a connection.
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
     /// The start time of the server that this session or a sibling reached last, or 0. Connections
     /// to any other server are retired, so that none stays on a replaced primary.
     primary: Arc<AtomicI64>,
@@ -61,6 +64,8 @@ struct Link {
     turn: Option<Arc<Mutex<()>>>,
     /// Once set, new calls use another connection.
     retired: AtomicBool,
+    /// Whether a call has begun in the current [`IDLE_PERIOD`].
+    was_used: AtomicBool,
 }
 
 /// A call in progress. Dropping it retires its connection, unless the connection has proved usable.
@@ -73,7 +78,12 @@ struct Call<'a> {
 
 impl Session {
     pub(crate) fn new(url: &Url, owner: Owner) -> Session {
-        Session { url: url.clone(), owner, state: Mutex::new(State::Closed), primary: Arc::default() }
+        Session {
+            url: url.clone(),
+            owner,
+            state: Arc::new(Mutex::new(State::Closed)),
+            primary: Arc::default(),
+        }
     }
 
     /// A session with its own connection, which moves to a new primary together with this one.
@@ -123,11 +133,31 @@ impl Session {
                     let link = Arc::new(result.map_err(|error| Error::new(ErrorKind::Unreachable, error))??);
                     *state = State::Open(Arc::clone(&link));
                     self.primary.store(link.server, Ordering::Relaxed);
+                    tokio::spawn(close_when_idle(Arc::downgrade(&self.state), Arc::downgrade(&link)));
                     break link;
                 }
             }
         };
+        link.was_used.store(true, Ordering::Relaxed);
         Ok(Call { session: self, _turn: link.take_turn().await, link, is_usable: false })
+    }
+}
+
+/// Ends when the session no longer has this link.
+async fn close_when_idle(state: Weak<Mutex<State>>, own: Weak<Link>) {
+    loop {
+        tokio::time::sleep(IDLE_PERIOD).await;
+        let Some(state) = state.upgrade() else { return };
+        let mut state = state.lock().await;
+        let State::Open(link) = &*state else { return };
+        if Arc::as_ptr(link) != own.as_ptr() {
+            return;
+        }
+        let has_calls = Arc::strong_count(link) > 1;
+        if !link.was_used.swap(has_calls, Ordering::Relaxed) && !has_calls {
+            *state = State::Closed;
+            return;
+        }
     }
 }
 
@@ -156,6 +186,7 @@ impl Link {
             server,
             schema_check,
             retired: AtomicBool::new(false),
+            was_used: AtomicBool::new(false),
         })
     }
 
