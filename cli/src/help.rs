@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("Locks, leaders and jobs", &["run", "crontab", "jobs", "schedule"]),
     ("Hold a lease step by step", &["claim", "acquire", "extend", "release", "transfer", "wait"]),
     ("Read leases", &["get", "list", "count", "queue", "watch", "history", "check", "activity"]),
-    ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token", "whoami"]),
+    ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token", "login", "whoami"]),
     ("Set up a cluster", &["serve", "dev-cluster", "test-server", "init", "join", "config", "sql"]),
     ("Operate a cluster", &["status", "doctor", "members", "ca", "backup", "restore", "recover"]),
     ("Juju", &["juju", "report"]),

@@ -67,7 +67,7 @@ use input::variables;
 use crate::commands::{
     acquire, activity, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
     lease_commands, members, namespace, queue, read_commands, recover, report, restore, serve, sql, status,
-    test_server, token, wait, watch_commands, whoami,
+    store_commands, test_server, token, wait, watch_commands, whoami,
 };
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
@@ -114,6 +114,7 @@ enum Command {
     Doctor(doctor::Doctor),
     Members(members::Members),
     Token(token::Token),
+    Login(store_commands::Login),
     Whoami(whoami::Whoami),
     Namespace(namespace::Namespace),
     Run(Box<system::Run>),
@@ -206,6 +207,7 @@ impl Command {
             Command::Doctor(args) => doctor::doctor(args),
             Command::Members(args) => members::members(args),
             Command::Token(args) => token::token(args),
+            Command::Login(args) => store_commands::login(args),
             Command::Whoami(args) => whoami::whoami(args),
             Command::Namespace(args) => namespace::namespace(args),
             Command::Run(args) => system::run(args),

@@ -30,7 +30,7 @@ const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), ap
 ///
 /// Creates a new folder for the first member, and prints the commands to run next. With --from and
 /// --node, creates the folder of another member. With --from and --operator, creates a certificate
-/// for another operator.
+/// for another operator. With --sidecar, creates only the cluster in PostgreSQL.
 #[derive(Debug, Args)]
 pub(crate) struct Init {
     /// The folder to create [default: tenure; tenure-N with --node N; tenure-N-renewed with
@@ -54,6 +54,13 @@ pub(crate) struct Init {
     /// from copies of the new folder, so name all of them in --host.
     #[arg(long, value_name = "URL", conflicts_with_all = ["from", "voters"])]
     store: Option<String>,
+    /// Create the cluster in the database of --store or TENURE_STORE_URL, and no folder. Its servers
+    /// are sidecars: see `tenure serve --app`.
+    #[arg(long, conflicts_with_all = [
+        "folder", "hosts", "listen", "voters", "operator", "node", "from", "system", "managed", "if_needed",
+        "join", "renew", "old", "start", "cluster_name", "certificate_lifetime", "install",
+    ])]
+    sidecar: bool,
     /// The name in the operator's client certificate [default: admin].
     #[arg(long, value_name = "NAME", conflicts_with = "node", value_parser = parse::any_text())]
     operator: Option<String>,
@@ -105,6 +112,9 @@ pub(crate) struct Init {
 }
 
 pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
+    if args.sidecar {
+        return super::store_commands::init_sidecars(args.store.as_deref());
+    }
     let folder = if args.system { SYSTEM_FOLDER.into() } else { args.folder(None) };
     if args.if_needed
         && let Some(member) = ExistingMember::in_folder(&folder)

@@ -6,6 +6,7 @@
 //!   read_commands    get, list, count
 //!   watch_commands   watch, history, check
 //!   admin_commands   transfer, revoke, pin, unpin
+//!   store_commands   login, init --sidecar
 //!   docs             completions, man, version
 //!   load             claimer, bench, plot, compare
 //! ```
@@ -47,6 +48,7 @@ pub(crate) mod serve;
 mod service;
 pub(crate) mod sql;
 pub(crate) mod status;
+pub(crate) mod store_commands;
 pub(crate) mod test_server;
 pub(crate) mod token;
 pub(crate) mod upgrade;

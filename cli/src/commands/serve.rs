@@ -5,12 +5,14 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::TypedValueParser;
 use database::Url;
 use nix::sys::signal::{Signal, raise};
-use server::{Config, ConfigError, Flags, LISTEN_DEFAULT, ServeError};
+use server::{Config, ConfigError, Flags, LISTEN_DEFAULT, ServeError, Sidecar};
 
 use crate::exit::{Exit, Failure};
 use crate::output::write_out;
+use crate::parse;
 use crate::shell::quoted_path;
 
 /// Run a member. Prints "listening on ADDRESS:PORT" on stdout once it accepts clients.
@@ -30,6 +32,22 @@ pub(crate) struct Serve {
     /// TENURE_STORE_URL.
     #[arg(long, value_name = "URL")]
     store: Option<String>,
+    /// With a store: be the sidecar of this application. It connects on loopback with --access-file,
+    /// and has the role app. `tenure init --sidecar` creates the cluster.
+    #[arg(long, value_name = "NAME", requires = "access_file",
+          value_parser = parse::identity_name("give the application a name of 1 to 256 bytes"))]
+    app: Option<String>,
+    /// With --app: where to write the file for the application's TENURE_ACCESS_FILE. Only this user can
+    /// read it. If its folder has the setgid bit, that folder's group can too.
+    #[arg(long, value_name = "FILE", requires = "app")]
+    access_file: Option<PathBuf>,
+    /// With --app: the application's namespace [default: TENURE_NAMESPACE, or else default].
+    #[arg(short, long, requires = "app", value_parser = parse::namespace())]
+    namespace: Option<String>,
+    /// With --app: a lease that the application owns, with the names under it. Repeat the flag for
+    /// several [default: the application's name].
+    #[arg(long = "lease", value_name = "NAME", requires = "app", value_parser = parse::name())]
+    leases: Vec<String>,
     /// Without --store: maintain the table `leaseholders` in this PostgreSQL database.
     #[arg(long, value_name = "URL")]
     mirror_postgres: Option<String>,
@@ -43,7 +61,7 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "ADDRESS:PORT")]
     etcd_listen: Option<String>,
     /// Where the other members of the cluster connect [default: 127.0.0.1:7401 with --peer-voters;
-    /// a free port with --store]
+    /// port 7401 of all interfaces with --app; otherwise a free port with --store]
     #[arg(long, value_name = "ADDRESS:PORT")]
     peer_listen: Option<String>,
     /// With --store: the address at which the other servers reach this one [default: detected]
@@ -64,7 +82,7 @@ pub(crate) struct Serve {
     /// Act like --first-start until TIME, and have no effect afterwards, so that the flag can stay
     /// in a deployment. TIME is at most 7 days ahead: 2030-01-31T18:00:00Z, or a date for the end of
     /// that day in UTC.
-    #[arg(long, value_name = "TIME", conflicts_with = "first_start", value_parser = crate::parse::first_start_until())]
+    #[arg(long, value_name = "TIME", conflicts_with = "first_start", value_parser = parse::first_start_until())]
     first_start_until: Option<i64>,
     /// The cluster that the data folder or the store belongs to: 32 hexadecimal digits.
     #[arg(long, value_name = "ID")]
@@ -108,7 +126,7 @@ pub(crate) struct Serve {
 }
 
 pub(crate) fn serve(args: &Serve) -> Result<Exit, Failure> {
-    let flags = flags(args);
+    let flags = flags(args)?;
     if args.print_config {
         let text = server::print_set(&flags).map_err(|error| config_failure(error, &flags))?;
         write_out(text.as_bytes())?;
@@ -122,8 +140,23 @@ pub(crate) fn serve(args: &Serve) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn flags(args: &Serve) -> Flags {
-    Flags {
+fn sidecar(args: &Serve) -> Result<Option<Sidecar>, Failure> {
+    let Some((app, access_file)) = args.app.clone().zip(args.access_file.clone()) else { return Ok(None) };
+    let namespace = match (&args.namespace, std::env::var_os("TENURE_NAMESPACE")) {
+        (Some(flag), _) => flag.clone(),
+        (None, Some(variable)) => {
+            parse::namespace().parse_ref(&clap::Command::new("serve"), None, &variable).map_err(|_| {
+                Failure::usage("TENURE_NAMESPACE is not a valid namespace: correct it, or unset it")
+            })?
+        }
+        (None, None) => api::NAMESPACE_DEFAULT.to_owned(),
+    };
+    Ok(Some(Sidecar { app, namespace, leases: args.leases.clone(), access_file }))
+}
+
+fn flags(args: &Serve) -> Result<Flags, Failure> {
+    Ok(Flags {
+        sidecar: sidecar(args)?,
         dev: args.dev,
         config: args.config.clone(),
         data: args.data.clone(),
@@ -147,7 +180,7 @@ fn flags(args: &Serve) -> Flags {
         load_test_any_holder: args.load_test_any_holder,
         log_level: args.log_level.clone(),
         log_format: args.log_format.clone(),
-    }
+    })
 }
 
 /// Loads the server's configuration. Errors include a remedy.

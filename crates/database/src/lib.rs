@@ -12,6 +12,7 @@
 //! | [`schema`] | the tables and the fencing function, from the files in `sql/` |
 //! | [`Postgres`] | the statements of the log, for the engine in [`replica::postgres`] |
 //! | [`Projection`] | keeps the table `leaseholders` up to date, in both stores |
+//! | [`Logins`] | the tokens of operators who have the store's URL |
 //! | [`temporary`] | local servers for benchmarks and tests |
 //!
 //! No statement is prepared or depends on session state, so a pooler in transaction mode works.
@@ -25,12 +26,14 @@ mod error;
 mod inspect;
 mod key_value;
 mod keys;
+mod logins;
 mod parameters;
 mod probe;
 mod projection;
 pub mod schema;
 mod session;
 mod setup;
+mod sidecars;
 mod store;
 pub mod temporary;
 mod url;
@@ -40,8 +43,10 @@ pub use connection::Connection;
 pub use durability::DurabilityWarning;
 pub use error::{Error, ErrorKind};
 pub use inspect::{inspect_mirror, inspect_store};
+pub use logins::{Login, Logins, add_login};
 pub use parameters::{Environment, InvalidUrl};
 pub use projection::{Projection, check_mirror};
+pub use sidecars::{check_free_connections, create_cluster};
 pub use store::Postgres;
 pub use tokio_postgres;
 pub use url::{SCHEMA_DEFAULT, Url};

@@ -54,7 +54,8 @@ pub(crate) async fn prepare(
         let (role, database): (&str, &str) = (names.try_get(0)?, names.try_get(1)?);
         prepare_on(&connection, schema, purpose, cluster, if_empty).await.map_err(|error| match error.kind() {
             ErrorKind::Permission => error.with_remedy(format!(
-                "the role should own the schema. For a new schema, run in database {database}: \
+                "the role should own the schema, best in a database of its own: CREATE DATABASE tenure OWNER {role}. \
+                 For a new schema beside others, run in database {database}: \
                  CREATE SCHEMA {schema} AUTHORIZATION {role}. For an existing one, connect as its owner, or run: \
                  GRANT ALL ON SCHEMA {schema} TO {role}; GRANT ALL ON ALL TABLES IN SCHEMA {schema} TO {role}"
             )),

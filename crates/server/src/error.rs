@@ -12,6 +12,7 @@ use replica::postgres::{DatabaseErrorKind, StoreError};
 
 use crate::config::ConfigError;
 use crate::data::DataError;
+use crate::peers::SERVERS_MAX;
 use crate::tls::TlsError;
 
 /// Why a server failed to start, or ended abnormally.
@@ -56,6 +57,9 @@ pub enum ServeError {
         /// The system's error.
         error: io::Error,
     },
+    /// A sidecar cannot write its access file.
+    #[error("--access-file cannot be used: {0}; name a new file in a folder that this user can write")]
+    AccessFile(io::Error),
     /// The log and the snapshot could not be read in time.
     #[error(
         "the log and the snapshot could not be read within {within:?}: check the {medium}, or raise \
@@ -95,6 +99,12 @@ pub enum DatabaseError {
          --first-start: after a loss of the database, that flag would create an empty cluster"
     )]
     NotFirstStart,
+    /// The cluster has as many servers as its leader accepts.
+    #[error(
+        "not started, because the cluster has {SERVERS_MAX} running servers, which is the limit. Stop one, or \
+         let the applications share a few servers instead of a sidecar each"
+    )]
+    TooManyServers,
     /// The replica could not start, or a backup could not be stored.
     #[error(transparent)]
     Replica(#[from] StoreError),
@@ -156,6 +166,7 @@ impl DatabaseError {
                 | ErrorKind::Configuration => ExitKind::Usage,
                 _ => ExitKind::Refused,
             },
+            DatabaseError::TooManyServers => ExitKind::Unavailable,
             DatabaseError::NotFirstStart => ExitKind::Usage,
             DatabaseError::Replica(StoreError::Database(error))
                 if error.kind == DatabaseErrorKind::Refused =>
@@ -172,7 +183,7 @@ impl ServeError {
     /// The class of exit code for this error.
     pub fn exit_kind(&self) -> ExitKind {
         match self {
-            ServeError::Config(_) | ServeError::Tls(_) => ExitKind::Usage,
+            ServeError::Config(_) | ServeError::Tls(_) | ServeError::AccessFile(_) => ExitKind::Usage,
             ServeError::Database(error) => error.exit_kind(),
             ServeError::Data(error) => error.exit_kind(),
             ServeError::Replica(StartError::Log(OpenError::Io { .. }) | StartError::Engine(_)) => {

@@ -79,13 +79,13 @@ pub use activity::{
 };
 pub use config::{
     ClusterName, Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel,
-    MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES, Mistake, Origin, Setting, Throttle, check_file,
+    MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES, Mistake, Origin, Setting, Sidecar, Throttle, check_file,
     check_file_with_warnings, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
 pub use diagnostics::{CertificateState, Diagnostics, PeerState, Reachability};
 pub use error::{DatabaseError, ExitKind, ServeError};
-pub use identity::{InvalidBearer, Secret};
+pub use identity::{InvalidBearer, LOGIN_LIFETIME, Secret, log_in};
 pub use lifecycle::process::{serve, serve_with};
 pub use lifecycle::run::Server;
 pub use os::git_ignore::{ignore_in_git, is_own_git_ignore};

@@ -26,7 +26,9 @@ class Database:
     def __init__(self, server: Postgres, name: str) -> None:
         self.server = server
         self.name = name
-        self.url = f"postgres://{server.superuser}@127.0.0.1:{server.port}/{name}?sslmode=disable"
+        self.url = (
+            f"postgres://{server.superuser}@{server.host}:{server.port}/{name}?sslmode=disable"
+        )
 
     def run(self, program: str, *words: str | Path) -> str:
         """Runs a client program, such as pg_dump, which must succeed. Returns its stdout."""
@@ -42,6 +44,7 @@ class Postgres(Database):
     """A running server, and its database `postgres`.
 
     `flags` override those of the rig. `files` go into the data folder, such as pg_hba.conf.
+    With `standby_of`, it is an asynchronous standby of that server, and has its files.
     """
 
     def __init__(
@@ -49,11 +52,14 @@ class Postgres(Database):
         stack: contextlib.ExitStack,
         *,
         superuser: str = "tenure",
+        host: str = "127.0.0.1",
         port: int | None = None,
         flags: Sequence[str] = (),
         files: Mapping[str, str] = {},
+        standby_of: Postgres | None = None,
     ) -> None:
         self.superuser = superuser
+        self.host = host
         self.port = port or int(reserve_address(stack).rpartition(":")[2])
         super().__init__(self, "postgres")
         self._numbers = itertools.count()
@@ -61,6 +67,9 @@ class Postgres(Database):
         os.chown(folder, USER or -1, -1)
         init = [f"{programs()}/initdb", "--no-sync", "--no-locale", "--encoding=UTF8"]
         init += ["--auth=trust", f"--username={superuser}", "data"]
+        if standby_of:
+            init = [f"{programs()}/pg_basebackup", "--no-sync", "--checkpoint=fast"]
+            init += ["--write-recovery-conf", f"--dbname={standby_of.url}", "--pgdata=data"]
         subprocess.run(init, cwd=folder, user=USER, check=True, stdout=subprocess.DEVNULL)
         for name, text in files.items():
             file = folder / "data" / name
@@ -73,7 +82,7 @@ class Postgres(Database):
         # SIGKILL would leave the server's children and its shared memory behind.
         stack.callback(self._process.stop, signal.SIGQUIT)
         command = [f"{programs()}/postgres", "-D", "data", "-F", "-k", "", "--log_line_prefix=%d "]
-        self._command = [*command, "-h", "127.0.0.1", "-p", str(self.port), *flags]
+        self._command = [*command, "-h", host, "-p", str(self.port), *flags]
         self.start()
 
     def switch_over(self) -> None:
@@ -83,13 +92,16 @@ class Postgres(Database):
         self.start()
         assert self.query("SELECT pg_promote()") == "t"
 
-    def stop(self) -> None:
-        """A fast shutdown, which aborts the running statements."""
-        self._process.stop(signal.SIGINT)
+    def stop(self, how: signal.Signals = signal.SIGINT) -> None:
+        """A fast shutdown, which aborts the running statements. SIGQUIT is like a crash."""
+        self._process.stop(how)
 
     def start(self) -> None:
         self._process.spawn(self._command)
         self._process.wait_until(lambda output: "ready to" in output)
+
+    def database(self, name: str) -> Database:
+        return Database(self, name)
 
     def new_database(self) -> Database:
         database = Database(self, f"test{next(self._numbers)}")

@@ -6,7 +6,7 @@ import time
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from rig import Database, Postgres, until
+from rig import Postgres, until
 
 from .hosts import (
     ADMIN_FILE,
@@ -208,14 +208,15 @@ class PostgreSQL(Raft):
 
     def setUp(self) -> None:
         super().setUp()
-        self.sh(f"{DATABASE_CERTIFICATES}echo '*:*:app:tenure:PASSWORD' >pgpass")
+        self.sh(f"{DATABASE_CERTIFICATES}echo '*:*:tenure:tenure:PASSWORD' >pgpass")
         files = {name: (self.folder / name).read_text() for name in ("server.crt", "server.key")}
-        files["pg_hba.conf"] = "host all postgres all trust\nhostssl app tenure all scram-sha-256"
+        files["pg_hba.conf"] = (
+            "host all postgres all trust\nhostssl tenure tenure all scram-sha-256"
+        )
         flags = ["-h", f"127.0.0.1,{WORKSTATION}", "--ssl=on", "--fsync=on"]
         server = Postgres(self.stack, superuser="postgres", port=5432, flags=flags, files=files)
-        server.query("CREATE DATABASE app")
-        self.database = Database(server, "app")
-        self.database.query(*scripts(DATABASE_SETUP, "sql"))
+        server.query(*scripts(DATABASE_SETUP, "sql"))
+        self.database = server.database("tenure")
         self.empty_new_schema()
 
     def add_database_files(self, machine: Machine) -> None:

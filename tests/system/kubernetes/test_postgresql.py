@@ -1,6 +1,6 @@
 """The chart with PostgreSQL: real Helm and controllers, a real database, and each pod as a process."""
 
-from rig import Database, Postgres
+from rig import Postgres
 
 from .bindings import BindingsCase
 from .case import from_now
@@ -20,19 +20,18 @@ class PostgreSql(BindingsCase):
             "openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=db -out db-ca.crt -keyout db.key"
             f" -addext subjectAltName=IP:{ADDRESS} -addext basicConstraints=CA:false"
         )
-        rules = "host all all 127.0.0.1/32 trust\nhostssl app tenure 10.0.0.0/24 scram-sha-256\n"
+        rules = "host all all 127.0.0.1/32 trust\nhostssl tenure tenure 10.0.0.0/24 scram-sha-256\n"
         files = {
             "pg_hba.conf": rules,
             "server.crt": self.sh("cat db-ca.crt"),
             "server.key": self.sh("cat db.key"),
         }
         flags = ["-h", f"127.0.0.1,{ADDRESS}", "--ssl=on"]
-        # The pods log in as `tenure`, which must own nothing but its schema.
+        # The pods log in as `tenure`, which must own nothing but its database.
         server = Postgres(self.stack, superuser="postgres", port=5432, flags=flags, files=files)
-        server.query("CREATE DATABASE app")
-        self.sql = Database(server, "app").query
-        self.sql("CREATE ROLE tenure LOGIN PASSWORD 'PASSWORD'")
-        self.sql("CREATE SCHEMA tenure AUTHORIZATION tenure")
+        server.query("CREATE ROLE tenure LOGIN PASSWORD 'PASSWORD'")
+        server.query("CREATE DATABASE tenure OWNER tenure")
+        self.sql = server.database("tenure").query
 
     def install_with(self, script: str) -> None:
         """Adds the documented values to a script that ends with `helm install`."""

@@ -215,8 +215,8 @@ impl ConfigError {
             ),
             ConfigError::NoAuthentication => f.write_str(
                 "not started, because no authentication is configured: every user of this machine could \
-                 take any lease, or download a backup. Use a configuration from `tenure init`, or --dev to \
-                 try Tenure out. To serve without authentication, pass --insecure-no-authentication",
+                 take any lease, or download a backup. Use a configuration from `tenure init`, --app for a \
+                 sidecar on PostgreSQL, or --dev to try Tenure out. To serve without authentication, pass --insecure-no-authentication",
             ),
             ConfigError::NoPeerAuthentication => f.write_str(
                 "not started, because the peer port has no TLS: every user of this machine could act as a \

@@ -59,19 +59,19 @@ keys! {
     "data" = Varies(r#""tenure-data""#): "The data folder, which holds the member's identity, log and snapshots. Created with mode 0700 if \
          missing. A relative path in the file is relative to the file's folder. Required, except with \
          --dev or store.url. Default with --dev: tenure-data.";
-    "store.url" = Varies(r#""postgres://tenure@db.example/app""#): "The PostgreSQL database that stores the log instead of Raft, as a libpq URL. The parameter \
+    "store.url" = Varies(r#""postgres://tenure@db.example/tenure""#): "The PostgreSQL database that stores the log instead of Raft, as a libpq URL. The parameter \
          schema names the cluster's schema (default tenure). All servers with the same database and schema \
          form one cluster, and have no data folder. Default: none, so the members use Raft.";
-    "mirror.postgres" = Varies(r#""postgres://tenure@db.example/app""#): "The PostgreSQL database in which a Raft cluster maintains the table leaseholders, as a URL like \
+    "mirror.postgres" = Varies(r#""postgres://tenure@db.example/tenure""#): "The PostgreSQL database in which a Raft cluster maintains the table leaseholders, as a URL like \
          store.url. Set it on every voter. An outage of this database delays no lease. Default: none.";
     "listen" = Fixed(r#""127.0.0.1:7400""#): "The address for clients, as ADDRESS:PORT. Port 0 picks a free port. Default 127.0.0.1:7400. \
          With --dev and store.url, the default port is the first free one of 7400, 7402, and so on to 7430.";
     "peer.listen" = Varies(r#""127.0.0.1:7401""#): "The address for the other members, as ADDRESS:PORT. Port 0 picks a free port. Default \
-         127.0.0.1:7401 if peer.voters or peer.join is set; with store.url, a free port at the IP address of \
-         listen; otherwise none.";
+         127.0.0.1:7401 if peer.voters or peer.join is set; port 7401 of all interfaces for a sidecar; for other \
+         servers with store.url, a free port at the IP address of listen; otherwise none.";
     "peer.advertise" = Varies(r#""a.example:7401""#): "The address at which the other servers reach peer.listen, as HOST:PORT. Requires store.url. \
          Default: the address of peer.listen. If that is 0.0.0.0 or [::], this machine's address on the route \
-         to the database.";
+         to the database, or else the address of its host name.";
     "peer.voters" = Varies(r#""1=127.0.0.1:7401""#): "The initial voters of a new cluster, as a comma-separated list of ID=HOST:PORT: an odd number, \
          at most 7, such as \"1=a:7401,2=b:7401,3=c:7401\". Must be the same on every voter. Requires \
          cluster and member. The cluster bootstraps once all of them are up. Ignored once the member has a \
@@ -85,7 +85,7 @@ keys! {
          identifies them, so anyone who reaches the port may be able to take any lease. Default false.";
     "insecure_no_authentication" = Fixed(r#"false"#): "If true, the client port does not authenticate callers, even if TLS or auth.first_token is set. \
          Anyone who reaches the port may do anything. Default false, so a server without --dev needs TLS, \
-         auth.first_token or auth.bindings.";
+         auth.first_token, auth.bindings or --app.";
     "auth.first_token" = Varies(r#""0123456789abcdef-00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff-admin""#): "The hash of the token that `tenure init` created for the first operator, as ID-HASH-NAME. The \
          token is installed once, if the cluster has no other. Default: none.";
     "auth.bindings" = Varies(r#"[]"#): "The roles of JWTs, and of certificates with a common name or a SPIFFE ID: one [[auth.bindings]] table \

@@ -25,6 +25,7 @@ mod managed;
 mod print;
 mod raw;
 mod rules;
+mod sidecar;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -50,6 +51,7 @@ pub use managed::{MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES};
 pub use print::{print_config, print_set};
 pub use raw::Mistake;
 use raw::RawSettings;
+pub use sidecar::Sidecar;
 pub(crate) use value::FirstToken;
 pub use voters::parse_voters;
 
@@ -197,6 +199,8 @@ pub struct Flags {
     pub store: Option<String>,
     /// `--mirror-postgres URL`.
     pub mirror_postgres: Option<String>,
+    /// `--app` and its flags.
+    pub sidecar: Option<Sidecar>,
     /// `--listen ADDRESS:PORT`. Port 0 picks a free port.
     pub listen: Option<String>,
     /// `--etcd-listen ADDRESS:PORT`. Port 0 picks a free port.
@@ -279,6 +283,11 @@ impl Config {
         Ok(Config { extend_after_max: Some(TEST_EXTEND_AFTER), ..Config::load_with(&flags, &|_| None)? })
     }
 
+    /// The application whose sidecar this server is.
+    pub(crate) fn sidecar(&self) -> Option<&Sidecar> {
+        self.source.sidecar.as_ref()
+    }
+
     /// Whether a flag lets this start create a cluster.
     pub(crate) fn may_bootstrap(&self) -> bool {
         self.first_start || self.dev || self.first_start_until.is_some_and(|until| wall_seconds() < until)
@@ -313,6 +322,7 @@ impl Config {
     /// result must not be used to serve.
     fn checked(raws: &RawSettings, flags: &Flags) -> Config {
         let config = Config::parse(raws, flags);
+        sidecar::check(&config, raws);
         store::check(&config, raws);
         config.check(raws);
         // Checked last, so that invalid values are reported before missing ones.
@@ -410,7 +420,10 @@ impl Config {
     }
 
     fn has_credentials(&self) -> bool {
-        self.tls.is_some() || self.first_token.is_some() || !self.bindings.is_empty()
+        self.tls.is_some()
+            || self.first_token.is_some()
+            || !self.bindings.is_empty()
+            || self.sidecar().is_some()
     }
 
     /// Which events are kept for watches.

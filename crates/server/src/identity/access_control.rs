@@ -15,7 +15,10 @@ use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot}
 use super::quota::Quotas;
 use super::token_usage::TokenUsage;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
-use super::{AuthFailure, Caller, CredentialCache, Denial, Operation, Principal, Scope, Source, authorize};
+use super::{
+    AuthFailure, Caller, CredentialCache, Denial, LocalIdentities, Operation, Principal, Scope, Source,
+    authorize,
+};
 use crate::activity::{Activity, Application};
 use crate::bindings::Bindings;
 use crate::os::clock::wall_millis;
@@ -28,6 +31,7 @@ pub(crate) struct AccessControl {
     /// The credentials that tokens are checked against.
     pub(crate) cache: CredentialCache,
     pub(crate) bindings: Bindings,
+    pub(crate) local: LocalIdentities,
     pub(crate) token_usage: TokenUsage,
     pub(crate) shares: Arc<Shares>,
     pub(crate) activity: Arc<Activity>,
@@ -62,6 +66,7 @@ impl AccessControl {
             open: true,
             cache: CredentialCache::new(cluster),
             bindings: Bindings::default(),
+            local: LocalIdentities::default(),
             token_usage: TokenUsage::default(),
             shares: Shares::new(lease::CONNECTIONS_MAX, lease::CONNECTIONS_MAX),
             activity: Arc::default(),

@@ -90,6 +90,9 @@ pub(crate) enum AuthFailure {
     /// The certificate has expired.
     #[error("the certificate has expired")]
     CertificateExpired,
+    /// The token from `tenure login` has expired.
+    #[error("the login has expired")]
+    LoginExpired,
     /// A JWT, or a certificate from a binding's CA, has no role.
     #[error("{0}")]
     Unbound(Mismatch),
@@ -194,7 +197,8 @@ impl CredentialCache {
             Source::Jwt { until } => {
                 return self.certified(until).or(Err(AuthFailure::Unbound(Mismatch::Expired)));
             }
-            Source::Unasked => return Ok(()),
+            Source::Login { until } => return self.certified(until).or(Err(AuthFailure::LoginExpired)),
+            Source::Sidecar | Source::Unasked => return Ok(()),
         };
         let state = self.state();
         let credential = state.credentials.get(&id).ok_or(AuthFailure::NoSuch(id))?;

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! A *principal* is an authenticated identity with a role. A *credential* is the stored record of a
-//! token, and `secret` defines the token's text. `access_control` is the entry point.
+//! token, and `secret` defines the token's text. `local` has the tokens without such a record.
+//! `access_control` is the entry point.
 //!
 //! Three modules limit the load from one source. `quota` limits the rate of a token's claims.
 //! `inflight_quota` limits a principal's other requests in flight. `unknown_token_limiter` limits
@@ -28,6 +29,7 @@ mod caller;
 mod credential_cache;
 mod denial;
 mod inflight_quota;
+mod local;
 mod operation;
 mod principal;
 mod quota;
@@ -42,6 +44,8 @@ pub(crate) use caller::Caller;
 pub(crate) use credential_cache::{AuthFailure, CredentialCache};
 pub(crate) use denial::Denial;
 pub(crate) use inflight_quota::InflightQuotaExceeded;
+pub use local::{LOGIN_LIFETIME, log_in};
+pub(crate) use local::{LocalIdentities, SIDECAR_TOKEN};
 pub(crate) use operation::{Operation, Scope};
 pub(crate) use principal::{Principal, Source};
 pub(crate) use secret::hash_of_hex;

@@ -48,6 +48,15 @@ pub(crate) enum Source {
         /// The last second of its validity, in Unix time.
         until: u64,
     },
+    /// The token in this sidecar's access file.
+    #[display("sidecar")]
+    Sidecar,
+    /// A token from `tenure login`.
+    #[display("login")]
+    Login {
+        /// The last second of its validity, in Unix time.
+        until: u64,
+    },
     /// Authentication is disabled.
     #[display("unasked")]
     Unasked,

@@ -1,7 +1,8 @@
 //! Starts and stops the process, and runs its background tasks. `run` connects all other parts of
 //! the crate, so none of them imports this module.
 
-pub(crate) mod backups;
+pub(crate) mod access_file;
+mod backups;
 mod certificates;
 pub(crate) mod client_threads;
 pub(crate) mod credentials;

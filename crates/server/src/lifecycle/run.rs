@@ -17,13 +17,13 @@ use tokio::sync::watch;
 
 use super::certificates::{Certificates, keep_current};
 use super::redirect::redirect_while_unhealthy;
-use super::{backups, credentials, leaseholders};
+use super::{access_file, backups, credentials, leaseholders};
 use crate::bindings::Bindings;
 use crate::config::{Config, Throttle};
 use crate::connection_limit::{self as admission, ConcurrencyLimit};
 use crate::data::DataFolder;
 use crate::error::ServeError;
-use crate::identity::{AccessControl, Audit};
+use crate::identity::{AccessControl, Audit, LocalIdentities};
 use crate::lease_log::{BOUNDS, LeaseLog};
 use crate::loss_log::LossLog;
 use crate::metrics::{BackupState, DiskProbe, Resources};
@@ -107,6 +107,11 @@ impl Server {
             config.audit.as_deref().and_then(|path| Audit::open_administrative(path, config.audit_bytes_max));
         access_control.bindings = Bindings::new(&config.bindings, &config.keys_cache);
         access_control.bindings.follow_keys(&runtime);
+        access_control.local = LocalIdentities::new(config.store.as_ref(), identity.cluster);
+        if let Some(sidecar) = config.sidecar() {
+            let token = access_file::write(sidecar, address).map_err(ServeError::AccessFile)?;
+            access_control.local.add_sidecar(&token, sidecar);
+        }
         let activity = Arc::clone(&access_control.activity);
         replica.handle().on_events(move |events, _| activity.on_events(events, wall_millis));
         let (limit, capacity) = connection_limits(config);

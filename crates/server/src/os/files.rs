@@ -76,6 +76,16 @@ pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     sync_folder(above(path))
 }
 
+/// Like [`replace`], and the file's group may read it.
+pub(crate) fn replace_for_group(path: &Path, text: &str) -> io::Result<()> {
+    let aside = aside(path);
+    remove(&aside)?;
+    create(&aside, text)?;
+    fs::set_permissions(&aside, Permissions::from_mode(0o640))?;
+    rename(&aside, path)?;
+    sync_folder(above(path))
+}
+
 /// The temporary file that [`replace`] uses.
 fn aside(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();

@@ -72,6 +72,8 @@ const UNANSWERED_MAX: usize = 4_096;
 const QUEUED_BYTES_MAX: usize = 2 * replica::PEER_FRAME_BYTES_MAX;
 /// The maximum number of inbound connections: one per member, plus dead ones not yet detected.
 const INBOUND_MAX: usize = 64;
+/// The maximum number of servers on one store. Each other server connects to the leader.
+pub(crate) const SERVERS_MAX: usize = INBOUND_MAX;
 
 const _: () = assert!(
     QUEUED_BYTES_MAX >= replica::PEER_FRAME_BYTES_MAX,

@@ -229,7 +229,14 @@ pub(super) async fn by_token(
         Err(AuthFailure::NoSuch(_)) => {}
         result => return result.map_err(AuthError::Unknown),
     }
+    let local = &service.access_control.local;
+    if let Some(principal) = local.find(token) {
+        return Ok(principal);
+    }
     service.access_control.check_lookup_rate(peer).map_err(AuthError::TooMany)?;
+    if let Some(principal) = local.look_up(token).await.map_err(|_| AuthError::NotYet)? {
+        return Ok(principal);
+    }
     let until = Instant::now() + FIRST_TOKEN_WITHIN;
     loop {
         match service.authenticate(token) {

@@ -19,6 +19,9 @@ impl Service {
     /// # Errors
     /// The cause of the failure, which only the audit log may show.
     pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, AuthFailure> {
+        if let Some(principal) = self.access_control.local.find(token) {
+            return Ok(principal);
+        }
         match self.access_control.cache.authenticate(token) {
             Err(AuthFailure::NoSuch(_)) => {
                 self.refresh_credentials();
@@ -85,7 +88,7 @@ pub(crate) fn ended_credential(source: Source) -> Problem {
     match source {
         Source::Jwt { .. } => refused_credential(&AuthFailure::Unbound(Mismatch::Expired)),
         Source::Certificate { .. } => refused_credential(&AuthFailure::CertificateExpired),
-        Source::Token(_) | Source::Unasked => unauthenticated(),
+        Source::Token(_) | Source::Sidecar | Source::Login { .. } | Source::Unasked => unauthenticated(),
     }
 }
 

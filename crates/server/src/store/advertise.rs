@@ -1,20 +1,42 @@
-//! Chooses the peer address that a server publishes in the table `servers`.
+//! Chooses where a server listens for its peers, and the address that it publishes in the table
+//! `servers`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 
 use database::Url;
 
-use crate::config::Config;
+use crate::config::{Config, PEER_LISTEN_DEFAULT};
+
+/// The address of the peer port. A sidecar's clients are local, but its peers are not.
+pub(super) fn listen_address(config: &Config, url: &Url) -> SocketAddr {
+    if let Some(address) = config.peer_listen {
+        return address;
+    }
+    if config.sidecar().is_none() || config.dev {
+        return SocketAddr::new(config.listen.ip(), 0);
+    }
+    let own = own_addresses(url).find(|ip| !ip.is_loopback());
+    SocketAddr::new(wildcard(own.is_some_and(|ip| ip.is_ipv6())), PEER_LISTEN_DEFAULT.port())
+}
+
+/// This machine's addresses, the most promising first. All servers reach the database, so they can
+/// probably reach each other on its network. The host name helps if the database or a proxy is local.
+fn own_addresses(url: &Url) -> impl Iterator<Item = IpAddr> {
+    let name = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());
+    let hosts = url.tcp_hosts().into_iter().chain(name.map(|name| (name, PEER_LISTEN_DEFAULT.port())));
+    hosts.filter_map(|host| host.to_socket_addrs().ok()).flatten().filter_map(source_towards)
+}
+
+fn wildcard(is_ipv6: bool) -> IpAddr {
+    if is_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }
+}
 
 /// The address at which the other servers should reach the listener at `bound`.
 pub(super) fn address(config: &Config, url: &Url, bound: SocketAddr) -> String {
     if let Some(address) = &config.peer_advertise {
         return address.clone();
     }
-    // All servers reach the database, so they can probably reach each other on the database's
-    // network.
-    let databases = url.tcp_hosts().into_iter().filter_map(|host| host.to_socket_addrs().ok()).flatten();
-    let address = choose(bound, databases.filter_map(source_towards));
+    let address = choose(bound, own_addresses(url));
     if address.ip().is_loopback() && !config.dev {
         tracing::warn!(
             %address,
@@ -39,9 +61,7 @@ fn choose(bound: SocketAddr, mut candidates: impl Iterator<Item = IpAddr>) -> So
 
 /// The local address on the route to `target`. Connecting a UDP socket sends no packet.
 fn source_towards(target: SocketAddr) -> Option<IpAddr> {
-    let any: IpAddr =
-        if target.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0)).ok()?;
+    let socket = UdpSocket::bind((wildcard(target.is_ipv6()), 0)).ok()?;
     socket.connect(target).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }

@@ -6,27 +6,29 @@
 //!
 //! The database connections run on the replica's thread, so that clients cannot delay an append.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use database::{Postgres, Url};
 use replica::Handle;
-use replica::postgres::{self, Database, ENTRIES_KEPT, Member, Options, Parts};
+use replica::postgres::{self, Database, ENTRIES_KEPT, Member, Options, Parts, StoreError};
 
 use super::replica_thread::{Replica, ReplicaThread, Startup};
 use super::{Process, Store, advertise, bind_peer_port, first_start, start_clock};
 use crate::config::Config;
 use crate::error::{DatabaseError, ServeError};
-use crate::peers::{PeerIdentity, Pinning, Security, TcpNetwork};
+use crate::peers::{PeerIdentity, Pinning, SERVERS_MAX, Security, TcpNetwork};
 use crate::tls;
 
 /// Ids are below this limit, so that a JSON number holds them exactly.
 const ID_LIMIT: u64 = 1 << 53;
+/// A running server renews its registration every second. An older one belongs to a dead server.
+const RUNNING_FOR: Duration = Duration::from_secs(5);
 
 /// Returns once the server is registered. It loads the state in the background. `opened` receives
 /// the database.
 pub(super) fn open(config: &Config, url: &Url, opened: Arc<OnceLock<Postgres>>) -> Result<Store, ServeError> {
-    let listener = bind_peer_port(config.peer_listen.unwrap_or(SocketAddr::new(config.listen.ip(), 0)))?;
+    let listener = bind_peer_port(advertise::listen_address(config, url))?;
     let bound = listener
         .local_addr()
         .map_err(|error| ServeError::System { what: "reading the peer listener's address", error })?;
@@ -44,6 +46,9 @@ async fn start(
     address: String,
     opened: &OnceLock<Postgres>,
 ) -> Result<Startup<Member<Process>>, ServeError> {
+    if config.sidecar().is_some() {
+        database::check_free_connections(url).await.map_err(DatabaseError::from)?;
+    }
     let database = open_schema(config, url).await?;
     opened.get_or_init(|| database.clone());
     for warning in database.durability_warnings().await.map_err(DatabaseError::from)? {
@@ -68,10 +73,23 @@ async fn start(
         entries_kept: ENTRIES_KEPT,
         commands: config.commands,
     };
+    take_place(&*database, &options.server).await?;
     let parts =
         Parts { clock: start_clock()?, network: TcpNetwork::new(identity, security.clone()), database };
     let replica = postgres::start(options, parts).await.map_err(DatabaseError::from)?;
     Ok(Startup { replica, identity, security })
+}
+
+/// Registers the server unless the cluster is full. It counts after it has registered, so that
+/// servers that start together cannot exceed the limit.
+async fn take_place(database: &dyn Database, server: &postgres::Server) -> Result<(), DatabaseError> {
+    database.register(server.clone()).await.map_err(StoreError::from)?;
+    let rows = database.servers().await.map_err(StoreError::from)?;
+    if rows.iter().filter(|row| row.seen_ago < RUNNING_FOR).count() <= SERVERS_MAX {
+        return Ok(());
+    }
+    database.unregister(server.id).await.map_err(StoreError::from)?;
+    Err(DatabaseError::TooManyServers)
 }
 
 /// Opens the cluster's schema, and creates it only at a first start.
@@ -82,10 +100,16 @@ async fn open_schema(config: &Config, url: &Url) -> Result<Postgres, DatabaseErr
     let database = match first_start::check(config, url) {
         Ok(()) => Postgres::open(url, config.cluster).await?,
         Err(reason) => {
+            let creation = if config.sidecar().is_some() {
+                "create it with `tenure init --sidecar`".to_owned()
+            } else {
+                format!(
+                    "start one server once with --first-start, or with a future time in --first-start-until ({reason})"
+                )
+            };
             let remedy = format!(
                 "nothing was created, because an empty cluster would grant leases that may still be held. Check \
-                 store.url, or restore the database. If the cluster has never run, start one server once with \
-                 --first-start, or with a future time in --first-start-until ({reason})"
+                 store.url, or restore the database. If the cluster has never run, {creation}"
             );
             Postgres::open_existing(url, config.cluster, &remedy).await?
         }

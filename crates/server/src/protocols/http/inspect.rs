@@ -93,7 +93,7 @@ pub(super) async fn usage(context: RequestContext) -> Response {
 pub(super) async fn whoami(context: RequestContext) -> Json<CallerIdentity> {
     let principal = &context.caller.principal;
     let authentication = match principal.source {
-        Source::Token(_) => "token",
+        Source::Token(_) | Source::Sidecar | Source::Login { .. } => "token",
         Source::Certificate { .. } => "certificate",
         Source::Jwt { .. } => "jwt",
         Source::Unasked => "disabled",

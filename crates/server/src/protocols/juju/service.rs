@@ -196,7 +196,9 @@ impl apiserver::Service for JujuService {
                     Source::Jwt { .. } => AuthFailure::Unbound(crate::bindings::Mismatch::Invalid(
                         "the JWT is not for the tag of this login",
                     )),
-                    Source::Certificate { .. } | Source::Unasked => AuthFailure::Nameless,
+                    Source::Certificate { .. } | Source::Sidecar | Source::Login { .. } | Source::Unasked => {
+                        AuthFailure::Nameless
+                    }
                 }
             }
             Err(AuthError::Unknown(cause)) => cause,

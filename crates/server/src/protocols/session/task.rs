@@ -158,7 +158,9 @@ impl Session {
             Source::Jwt { .. } => {
                 self.drain(&Mismatch::Expired.to_string(), &Resumption::Never, RECONNECT_DELAY, now)
             }
-            Source::Token(_) => self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now),
+            Source::Token(_) | Source::Sidecar | Source::Login { .. } => {
+                self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now)
+            }
         }
     }
 

@@ -33,6 +33,7 @@ use super::histories::kept;
 use super::stage::Stage;
 use crate::clock;
 use crate::rig::clients::ClientMix;
+use crate::rig::command;
 use crate::rig::database::{self, Database};
 use crate::rig::member::Setup;
 use crate::rig::prerequisites::missing_prerequisite;
@@ -151,6 +152,9 @@ pub(crate) fn run(options: &Postgres, tenure: &Path) -> Result<RunOutcome, RunEr
     judged(&options.keep.join(format!("postgres-{seed}")), &minimums, |folder| {
         let network = make_network(SERVERS + 2)?;
         let database = Database::start(&programs, folder, &network, [SERVERS + 1, SERVERS + 2])?;
+        let namespace = format!("--net=/run/netns/{}", network.namespace(1));
+        let program = tenure.to_string_lossy();
+        command::run(&["nsenter", &namespace, &program, "init", "--sidecar", "--store", &database.url()])?;
         let setup = Setup { store: Some(database.url()), ..Setup::make(tenure, folder, SERVERS, seed)? };
         let stage = Stage::start(World::make(setup, network, seed)?, CLIENTS, POLL_INTERVAL, seed)?;
         let mut cluster = Cluster { stage, database, canaries: Vec::new() };
