@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from rig import TENURE_BIN, Member, Postgres, Process, new_folder, until
+from rig import TENURE_BIN, Member, Postgres, Process, new_folder, run_tenure, until
 
 OPEN = "--insecure-no-authentication"
 #: A valid value of `auth.first_token`.
@@ -75,6 +75,18 @@ def test_password_is_refused_on_the_command_line(stack: contextlib.ExitStack) ->
     message = refusal(stack, new_folder(stack), *SERVE, OPEN, "--first-start", f"--store={url}")
     assert "TENURE_STORE_URL" in message
     assert "hunter" not in message
+
+
+def test_key_that_every_user_can_read_is_refused(stack: contextlib.ExitStack) -> None:
+    folder = new_folder(stack, in_memory=True)
+    run_tenure("init", cwd=folder)
+    (folder / "tenure/node/server.key").chmod(0o644)
+    flags = ["--config=tenure/tenure.toml", "--peer-listen=127.0.0.1:0"]
+    # The folders still protect the key.
+    Member(stack, folder, flags).start().stop()
+    for path in (folder, folder / "tenure", folder / "tenure/node"):
+        path.chmod(0o755)
+    assert "tls.key" in refusal(stack, folder, *SERVE, *flags)
 
 
 @pytest.mark.namespaces

@@ -120,6 +120,11 @@ pub enum ConfigError {
     NoAuthentication,
     /// The peer port has no TLS, and no flag accepts that.
     NoPeerAuthentication,
+    /// Every user can read a private key.
+    PublicKeyFile {
+        /// The setting that names it.
+        setting: &'static str,
+    },
     /// A URL on the command line has a password.
     PasswordInFlag {
         /// The flag.
@@ -222,6 +227,11 @@ impl ConfigError {
                 "not started, because the peer port has no TLS: every user of this machine could act as a \
                  member. Set peer.tls.cert, peer.tls.key and peer.tls.ca (`tenure init` creates the \
                  files), or pass --insecure-plain-listener",
+            ),
+            ConfigError::PublicKeyFile { setting } => write!(
+                f,
+                "not started, because every user of this machine can read the file of {setting}: use \
+                 chmod 600, and consider a new key"
             ),
             ConfigError::PasswordInFlag { flag, variable } => write!(
                 f,

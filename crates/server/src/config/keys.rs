@@ -103,8 +103,9 @@ keys! {
          NAME.older.10. Reopened on SIGHUP. Default: no lease log.";
     "tls.cert" = Varies(r#""node/server.crt""#): "The client port's certificate followed by its chain, in PEM. If set, the port accepts only TLS \
          1.3. Requires tls.key. Reloaded on SIGHUP, and within a minute of a change. Default: no TLS.";
-    "tls.key" = Varies(r#""node/server.key""#): "The private key of tls.cert, in PEM without a password. Use mode 0600. The member warns if \
-         every user can read the file, and does not start if anyone but its owner can write it. Default: none.";
+    "tls.key" = Varies(r#""node/server.key""#): "The private key of tls.cert, in PEM without a password. Use mode 0600. The member does not \
+         start if anyone but its owner can write the file, or if every user can read it outside a container's \
+         read-only mount. Default: none.";
     "tls.client_ca" = Varies(r#""ca/client.crt""#): "A PEM file of CAs. Clients may authenticate with a certificate from one of them instead of a \
          token; the certificate's URI name identifies the client. Certificates from other CAs are \
          rejected. Default: none, so clients use tokens.";
