@@ -135,6 +135,7 @@ impl Destination {
                 CaKeyPresence::NotNeeded => {}
             }
         } else if self.config.is_none() {
+            say("the member also needs its settings for TLS and authentication, or --dev");
             say("to let other members join, add --peer-listen ADDRESS:PORT to the first start; later \
                  starts remember it");
         }

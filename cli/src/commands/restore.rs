@@ -156,8 +156,9 @@ impl Restore {
         self.print(new.url.to_string(), cluster, None, restored)?;
         let command = self.destination.start_command_with_config(new.whole.as_ref());
         say(format!(
-            "restored; start the servers with `{}`",
-            command.as_deref().unwrap_or("tenure serve --store URL")
+            "restored; start the servers with {}",
+            command
+                .map_or("their usual settings and this store".to_owned(), |command| format!("`{command}`"))
         ));
         Ok(restored)
     }

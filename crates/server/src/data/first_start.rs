@@ -20,7 +20,7 @@
 
 use std::path::Path;
 
-use super::{DataError, Identity};
+use super::DataError;
 use crate::config::Config;
 
 /// Refuses to bootstrap a cluster unless the operator has declared it new.
@@ -32,8 +32,8 @@ pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
 }
 
 /// Refuses `--first-start` for a member that has run.
-pub(super) fn check_flag(root: &Path, config: &Config, identity: Identity) -> Result<(), DataError> {
-    if config.first_start && identity.begun && !config.dev {
+pub(super) fn check_flag(root: &Path, config: &Config, has_run: bool) -> Result<(), DataError> {
+    if config.first_start && has_run && !config.dev {
         return Err(DataError::NotFirstStart { path: root.to_owned() });
     }
     Ok(())

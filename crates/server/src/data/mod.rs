@@ -76,7 +76,7 @@ impl DataFolder {
         let lock = Lock::take(&root)?;
         mark::check_none(&root)?;
         let identity = identity::open(&root, config)?;
-        first_start::check_flag(&root, config, identity)?;
+        first_start::check_flag(&root, config, identity.begun)?;
         for inner in ["log", "snapshots"] {
             make_private(&root.join(inner))?;
         }
