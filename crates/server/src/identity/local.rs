@@ -16,7 +16,6 @@ use database::{Logins, Url};
 use lease::{CredentialId, Role};
 
 use super::{Principal, Secret, Source};
-use crate::config::Sidecar;
 use crate::os::clock::wall_seconds;
 use crate::spelling::composed;
 
@@ -52,12 +51,12 @@ impl LocalIdentities {
         LocalIdentities { logins: store.map(|url| Logins::new(url, cluster)), known: Mutex::default() }
     }
 
-    /// Accepts `token` for the sidecar's application.
-    pub(crate) fn add_sidecar(&self, token: &Secret, sidecar: &Sidecar) {
-        let mut principal = Principal::certified(Role::App, Some(&sidecar.namespace), &sidecar.app, 0);
+    /// Accepts `token` for the sidecar's application. Without `leases`, it owns its own name.
+    pub(crate) fn add_sidecar(&self, token: &Secret, app: &str, namespace: &str, leases: &[String]) {
+        let mut principal = Principal::certified(Role::App, Some(namespace), app, 0);
         principal.source = Source::Sidecar;
-        if !sidecar.leases.is_empty() {
-            principal.leases = sidecar.leases.iter().map(|lease| composed(lease).into_owned()).collect();
+        if !leases.is_empty() {
+            principal.leases = leases.iter().map(|lease| composed(lease).into_owned()).collect();
         }
         self.known().insert(token.hash().0, Arc::new(principal));
     }

@@ -110,7 +110,7 @@ impl Server {
         access_control.local = LocalIdentities::new(config.store.as_ref(), identity.cluster);
         if let Some(sidecar) = config.sidecar() {
             let token = access_file::write(sidecar, address).map_err(ServeError::AccessFile)?;
-            access_control.local.add_sidecar(&token, sidecar);
+            access_control.local.add_sidecar(&token, &sidecar.app, &sidecar.namespace, &sidecar.leases);
         }
         let activity = Arc::clone(&access_control.activity);
         replica.handle().on_events(move |events, _| activity.on_events(events, wall_millis));
