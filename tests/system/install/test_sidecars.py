@@ -5,6 +5,7 @@ import contextlib
 import json
 import re
 import shlex
+import shutil
 import signal
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,7 +14,9 @@ import pytest
 import yaml
 from rig import TENURE_BIN, Postgres, Process, new_folder, until
 
-from .hosts import scripts
+from . import machine as debian
+from .hosts import network_of, scripts
+from .prepare import build_debian_root
 from .support import Shell, run
 
 pytestmark = pytest.mark.namespaces
@@ -228,6 +231,39 @@ def test_three_sidecars_survive_restarts_and_a_failover(stack: contextlib.ExitSt
     assert_held(machines, token)
     assert holder.is_running, holder.log.read_text()
     assert len(json.loads(b.operator(f"{OPERATE} --json || true"))["members"]) == 3
+
+
+@pytest.mark.slow
+@pytest.mark.prepare(call=build_debian_root)
+def test_unit_runs_under_systemd(stack: contextlib.ExitStack) -> None:
+    site = Site(stack)
+    system = debian.Machine(new_folder(stack))
+    stack.callback(system.kill)
+    process = system.root.parent.name
+    run(*f"ip link add site-1 up master site type veth peer name eth0 netns {process}".split())
+    stack.callback(run, "ip", "link", "delete", "site-1")
+    network_of(system)("ip address add 192.0.2.1/24 dev eth0; ip link set eth0 up")
+    system("useradd --system tenure; useradd billing; mkdir -p /etc/tenure /etc/ssl")
+    shutil.copy(TENURE_BIN, system.root / "usr/bin/tenure")
+    shutil.copy(site.folder / "hosts", system.root / "etc")
+    shutil.copy(site.folder / "db-ca.crt", system.root / "etc/ssl")
+    settings = system.root / "etc/tenure/sidecar.env"
+    settings.touch(0o600)
+    settings.write_text(f"TENURE_STORE_URL={URL}\n")
+    (system.root / "etc/systemd/system/tenure-sidecar.service").write_text(UNIT)
+    system(CREATE)
+    system("systemctl enable --now tenure-sidecar")
+
+    def as_user(name: str) -> Shell:
+        return Shell(*system.prefix, "runuser", "-u", name, "--")
+
+    app = as_user("billing")
+    app(f"{ACCESS} tenure count {PATIENCE}")
+    assert app(TRY) == "I am the only one"
+    assert "Permission denied" in error(as_user("nobody"), f"cat {ACCESS_FILE}")
+    access = app(f"cat {ACCESS_FILE}")
+    system("systemctl stop tenure-sidecar; systemctl start tenure-sidecar")
+    assert app(f"cat {ACCESS_FILE}") == access
 
 
 def test_native_sidecar_shares_its_file_with_the_pod(stack: contextlib.ExitStack) -> None:
