@@ -7,7 +7,7 @@
 //!   help, leading_flags        the groups of `--help`; connection flags before the command
 //!   connect, credentials       connection flags, sessions, certificates and bearer tokens
 //!   claim_args                 flags of claim and acquire
-//!   selection                  --prefix and --all-namespaces
+//!   selection, scope           --prefix and --all-namespaces; the limit that a namespace sets
 //!   contention, queue_view     waiters and pools: reading and formatting them
 //!   pages, listing, lease_row  long lists, a page at a time; the row of a lease
 //!   output, shell              tables, plain text and JSON; paths in suggested commands
@@ -43,6 +43,7 @@ mod parse;
 #[cfg(all(target_os = "linux", not(feature = "portable")))]
 mod process_one;
 mod queue_view;
+mod scope;
 mod selection;
 mod shell;
 mod signals;

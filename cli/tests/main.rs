@@ -28,6 +28,7 @@ mod reload;
 mod run;
 mod rust_client;
 mod rust_schedules;
+mod scope;
 mod status;
 mod store_usage;
 mod test_server;

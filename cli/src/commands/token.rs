@@ -9,13 +9,15 @@ mod list;
 use std::time::Duration;
 
 use api::calls::{Call, Reply};
-use api::wire::{ChangeTokens, CreateToken, TokenChange, Tokens};
+use api::rules::Quoted;
+use api::wire::{ChangeTokens, CreateToken, TokenChange, TokenView, Tokens};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::say;
 use crate::parse;
+use crate::scope::Scope;
 
 /// The values of `--role`.
 const ROLES: [&str; 7] = ["app", "unit", "app-admin", "reader", "operator", "auditor", "backup"];
@@ -51,6 +53,10 @@ enum Command {
         /// Restrict the token to this namespace. Required for app, unit and app-admin.
         #[arg(short, long, value_parser = parse::namespace())]
         namespace: Option<String>,
+        /// Let the token reach all namespaces. If TENURE_NAMESPACE or the access file selects a
+        /// namespace, you must give either this flag or --namespace.
+        #[arg(long, conflicts_with = "namespace")]
+        all_namespaces: bool,
         /// Restrict an app or a unit to this lease and those below it. Repeat it to give an app
         /// several [default: its application, such as mysql for mysql/0].
         #[arg(long)]
@@ -81,6 +87,8 @@ enum Command {
         #[arg(long, value_name = "TIME", value_parser = parse::bearer_token_lifetime())]
         expires: Option<Duration>,
         #[command(flatten)]
+        scope: Scope,
+        #[command(flatten)]
         out: create::OutputArgs,
         #[command(flatten)]
         admin: AdminArgs,
@@ -103,12 +111,16 @@ enum Command {
         /// The token's id from `tenure token list`: 16 hexadecimal digits.
         id: String,
         #[command(flatten)]
+        scope: Scope,
+        #[command(flatten)]
         admin: AdminArgs,
     },
     /// Invalidate a token and remove it from the list.
     Forget {
         /// The token's id from `tenure token list`: 16 hexadecimal digits.
         id: String,
+        #[command(flatten)]
+        scope: Scope,
         #[command(flatten)]
         admin: AdminArgs,
     },
@@ -117,12 +129,14 @@ enum Command {
 pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
     match &args.command {
         Command::List { wide, admin } => list::show(&call_tokens(admin, None)?, admin.json.format(), *wide),
-        Command::Revoke { id, admin } => {
+        Command::Revoke { id, scope, admin } => {
+            check_scope(id, scope, admin)?;
             call_tokens(admin, Some(TokenChange::Revoke { id: id.clone() }))?;
             say(format!("revoked token {id}"));
             Ok(Exit::Done)
         }
-        Command::Forget { id, admin } => {
+        Command::Forget { id, scope, admin } => {
+            check_scope(id, scope, admin)?;
             call_tokens(admin, Some(TokenChange::Forget { id: id.clone() }))?;
             say(format!("removed token {id}; it is no longer valid"));
             Ok(Exit::Done)
@@ -131,6 +145,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             principal,
             role,
             namespace,
+            all_namespaces,
             lease,
             expires,
             claims_per_second,
@@ -138,11 +153,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             out,
             admin,
         } => {
-            if role == "app" && namespace.is_none() {
-                return Err(Failure::usage(
-                    "the role app needs a namespace; give --namespace, such as --namespace default",
-                ));
-            }
+            check_new_scope(role, &Scope { namespace: namespace.clone(), all_namespaces: *all_namespaces })?;
             if lease.len() > 1 && role != "app" {
                 return Err(Failure::usage(format!(
                     "--lease is given {} times, but only the role app may have several; give it once",
@@ -164,8 +175,47 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             }
             create::create(rights, out, admin)
         }
-        Command::Rotate { id, expires, out, admin } => create::rotate(id, *expires, out, admin),
+        Command::Rotate { id, expires, scope, out, admin } => {
+            check_scope(id, scope, admin)?;
+            create::rotate(find(id, admin)?, *expires, out, admin)
+        }
     }
+}
+
+/// Fails if a new token lacks the namespace that its role needs, or that the environment selects.
+fn check_new_scope(role: &str, scope: &Scope) -> Result<(), Failure> {
+    if scope.namespace.is_some() {
+        return Ok(());
+    }
+    let remedy = match role {
+        "app" | "unit" | "app-admin" => {
+            return Err(Failure::usage(format!(
+                "the role {role} needs a namespace; give --namespace, such as --namespace default"
+            )));
+        }
+        "backup" => "a backup has all namespaces, so give --all-namespaces",
+        _ => "give --namespace to restrict the token, or --all-namespaces",
+    };
+    scope.limit().map_or(Ok(()), |limit| limit.check("a token without --namespace", None, remedy))
+}
+
+/// Fails if the token `id` reaches beyond the selected namespace.
+fn check_scope(id: &str, scope: &Scope, admin: &AdminArgs) -> Result<(), Failure> {
+    let Some(limit) = scope.limit() else { return Ok(()) };
+    let TokenView { id, principal, namespace, .. } = find(id, admin)?;
+    let subject = format!("token {id} of {}", Quoted(&principal));
+    limit.check(&subject, namespace.as_deref(), "if you mean this token, give --all-namespaces")
+}
+
+fn find(id: &str, admin: &AdminArgs) -> Result<TokenView, Failure> {
+    let tokens = call_tokens(admin, None)?.tokens;
+    tokens.into_iter().find(|token| token.id.eq_ignore_ascii_case(id.trim())).ok_or_else(|| {
+        let message = format!(
+            "no token has the id {}: use the 16 hexadecimal digits that `tenure token list` shows",
+            Quoted(&input::secret::hidden(id))
+        );
+        Failure::new(Exit::Refused, "not_found", message)
+    })
 }
 
 fn call_tokens(admin: &AdminArgs, change: Option<TokenChange>) -> Result<Tokens, Failure> {

@@ -19,6 +19,7 @@ use tenure_client::Session;
 use crate::connect::{AdminArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure, escaped, quoted};
 use crate::output::{print, say};
+use crate::scope::Scope;
 
 /// Claims per frame.
 const FRAME: usize = 1_000;
@@ -35,8 +36,14 @@ struct ImportCounts {
     refused: usize,
 }
 
-pub(super) fn import(file: &Path, admin: &AdminArgs) -> Result<Exit, Failure> {
+pub(super) fn import(file: &Path, scope: &Scope, admin: &AdminArgs) -> Result<Exit, Failure> {
     let import = read(file)?.import();
+    if let Some(limit) = scope.limit() {
+        for lease in &import.wanted {
+            let subject = format!("the snapshot's lease {}", quoted(&lease.name));
+            limit.check(&subject, Some(&lease.namespace), "give --all-namespaces to import it")?;
+        }
+    }
     let done = runtime()?.block_on(async {
         let session = admin.cluster.connect().await?;
         execute(&session, admin, &import).await

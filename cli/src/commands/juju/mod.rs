@@ -9,6 +9,7 @@ use clap::{Args, Subcommand};
 
 use crate::connect::AdminArgs;
 use crate::exit::{Exit, Failure};
+use crate::scope::Scope;
 
 /// Import leases from Juju's controllers, or export them back.
 ///
@@ -37,6 +38,8 @@ enum JujuCommand {
         /// The snapshot, or - for stdin.
         file: PathBuf,
         #[command(flatten)]
+        scope: Scope,
+        #[command(flatten)]
         admin: AdminArgs,
     },
     /// Print all Juju leases as a snapshot, or write it to a controller's snapshot folder.
@@ -58,7 +61,7 @@ enum JujuCommand {
 
 pub(crate) fn juju(args: &Juju) -> Result<Exit, Failure> {
     match &args.command {
-        JujuCommand::Import { file, admin } => import::import(file, admin),
+        JujuCommand::Import { file, scope, admin } => import::import(file, scope, admin),
         JujuCommand::Export { snapshots, admin } => export::export(snapshots.as_deref(), admin),
     }
 }

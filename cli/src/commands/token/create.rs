@@ -52,21 +52,13 @@ pub(super) fn create(rights: CreateToken, out: &OutputArgs, admin: &AdminArgs) -
     Ok(Exit::Done)
 }
 
-/// Creates a token with the rights of the token `id`.
+/// Creates a token with the rights of the token `old`.
 pub(super) fn rotate(
-    id: &str,
+    old: TokenView,
     expires: Option<Duration>,
     out: &OutputArgs,
     admin: &AdminArgs,
 ) -> Result<Exit, Failure> {
-    let tokens = call_tokens(admin, None)?.tokens;
-    let Some(old) = tokens.into_iter().find(|token| token.id.eq_ignore_ascii_case(id.trim())) else {
-        let message = format!(
-            "no token has the id {}: use the 16 hexadecimal digits that `tenure token list` shows",
-            Quoted(&input::secret::hidden(id))
-        );
-        return Err(Failure::new(Exit::Refused, "not_found", message));
-    };
     let valid_for_ms = expires.map(|lifetime| lifetime.as_millis() as u64).or(old.valid_for_ms);
     if valid_for_ms.is_none() && old.expires_in_ms.is_some() {
         return Err(Failure::usage(format!(

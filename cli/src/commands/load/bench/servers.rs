@@ -8,6 +8,7 @@ use crate::commands::load::{parse_store, tls_files};
 use crate::credentials::CredentialArgs;
 use crate::exit::Failure;
 use crate::parse::{self, Endpoints};
+use crate::scope::Limit;
 use crate::usage::is_given;
 
 /// A set of such flags.
@@ -34,6 +35,10 @@ impl ServerFlags for ServerArgs {
             // Credentials in the environment are meant for other servers.
             return self.cluster.resolve();
         };
+        if let Some(limit) = Limit::of_environment() {
+            let remedy = "unset that variable, or use `tenure claimer`";
+            limit.check("a benchmark's load", Some(api::NAMESPACE_DEFAULT), remedy)?;
+        }
         let trust = tls_files(&self.credentials, endpoints)?;
         let token = self.credentials.secret(endpoints)?.map(Credential);
         Ok(ServerOptions { endpoints: endpoints.clone(), trust, token, ..ServerOptions::default() })
