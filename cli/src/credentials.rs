@@ -246,7 +246,7 @@ fn read_token_file(setting: &str, path: &Path) -> Result<String, Failure> {
 }
 
 /// Whether traffic to this endpoint stays on this machine.
-fn is_loopback(endpoint: &Endpoint) -> bool {
+pub(crate) fn is_loopback(endpoint: &Endpoint) -> bool {
     let address = endpoint.host().parse::<std::net::IpAddr>();
     endpoint.host() == "localhost" || address.is_ok_and(|address| address.is_loopback())
 }

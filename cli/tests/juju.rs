@@ -243,6 +243,7 @@ fn blocked_call_describes_a_dead_member_plainly() {
     assert_eq!(said(&mut member.operator(&claim)).0, Some(0));
     let mut claimer = tenure(&["claimer", "--target", "juju", "--hosts", "localhost", "--port", &port]);
     claimer.args(["--uuid", MODEL, "--unit", "mysql/0", "--token-file", &token]);
+    claimer.args(["--ca", &member.path("ca/client.crt")]);
     claimer.args(["--sleep", "0s", "--duration", "1m", "--json", "-"]);
     let mut claimer = claimer.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(claimer.stderr.take().unwrap()).lines().map(Result::unwrap);
@@ -393,15 +394,12 @@ wait
         ];
         let pace = ["--claimtime", "10s", "--renewtime", "1s", "--sleep", "0s", "--duration", "3s"];
         let claim = |more: &[&str]| said(tenure(&["claimer"]).args(flags).args(pace).args(more));
-        let (code, words) = claim(&["--token-file", &token]);
+        let ca = member.path("ca/client.crt");
+        let (code, words) = claim(&["--token-file", &token, "--ca", &ca]);
         assert_eq!(code, Some(0), "{words}");
-        assert!(words.contains("its certificate is not checked without --ca"), "{words}");
-        let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/client.crt")]);
-        assert_eq!(code, Some(0), "{words}");
-        assert!(!words.contains("not checked"), "{words}");
         let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/peer.crt")]);
         assert_eq!(code, Some(3), "the wrong CA must fail: {words}");
-        let (code, words) = claim(&["--token-file", &token, "redis/0"]);
+        let (code, words) = claim(&["--token-file", &token, "--ca", &ca, "redis/0"]);
         assert_eq!(code, Some(2), "{words}");
         assert!(
             words.contains("the claim of redis for redis/0: permission denied: log in as that"),

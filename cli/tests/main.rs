@@ -20,6 +20,7 @@ mod guard;
 mod help;
 mod jobs;
 mod juju;
+mod juju_limits;
 mod limits;
 mod plot;
 mod process;

@@ -90,7 +90,8 @@ pub(crate) struct Claimer {
     #[arg(long, default_value = "ubuntu-lite/0", value_parser = parse::any_text())]
     unit: String,
     /// The unit's password [default: the token from --token-file, TENURE_CREDENTIAL or
-    /// TENURE_TOKEN]. Other users of this machine can see command lines. Ignored with --target
+    /// TENURE_TOKEN]. Other users of this machine can see command lines. A server on another machine
+    /// gets it only with --ca. Ignored with --target
     /// tenure.
     #[arg(long, default_value = "", hide_default_value = true)]
     password: String,

@@ -2,7 +2,7 @@
 //!
 //! If a CA is given, the server's certificate must come from that CA and match the host. Otherwise
 //! any certificate is accepted, as in Juju's load tool. That can expose the password, so the
-//! command line prints a warning.
+//! command line then sends none to another machine.
 
 use std::path::Path;
 use std::sync::Arc;

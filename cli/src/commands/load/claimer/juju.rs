@@ -1,8 +1,8 @@
 //! The endpoints and login for `--target juju`.
 //!
-//! The flags and defaults match Juju's own load tool: port 17070, with TLS but without certificate
-//! verification. `--ca` enables verification. `--no-tls`, or an endpoint without `https://`,
-//! disables TLS.
+//! The flags and defaults match Juju's own load tool: port 17070, with TLS. `--no-tls`, or an endpoint
+//! without `https://`, disables TLS. Without `--ca`, no certificate is verified, so the login may
+//! then have no secret, except a `--password` that stays on this machine.
 
 use api::is_model_uuid;
 use api::rules::Quoted;
@@ -11,8 +11,8 @@ use loadtest::workload;
 use tenure_client::{Endpoint, TlsFiles};
 
 use super::{Claimer, at_port, parse_hosts};
+use crate::credentials::is_loopback;
 use crate::exit::Failure;
-use crate::output::say;
 
 /// The API port of Juju controllers.
 const PORT: u16 = 17_070;
@@ -27,8 +27,8 @@ pub(super) fn resolve(args: &Claimer) -> Result<JujuTarget, Failure> {
     let login = login(args, &endpoints)?;
     let is_tls = !args.embedded && endpoints.iter().any(Endpoint::is_tls);
     let ca = args.credentials.ca().filter(|_| is_tls);
-    if ca.is_none() && is_tls {
-        say("the server is not authenticated: its certificate is not checked without --ca");
+    if !args.embedded && !login.password.is_empty() {
+        endpoints.iter().try_for_each(|endpoint| check_recipient(args, endpoint))?;
     }
     if let Some(ca) = ca {
         // Load the file now, so that a bad file is one usage error instead of an error per holder.
@@ -37,6 +37,21 @@ pub(super) fn resolve(args: &Claimer) -> Result<JujuTarget, Failure> {
     }
     let trust = ca.map(|ca| workload::Trust { ca: ca.to_owned(), own: None });
     Ok((endpoints, trust, login))
+}
+
+/// Fails if another party than the server at `endpoint` could receive the login's password.
+fn check_recipient(args: &Claimer, endpoint: &Endpoint) -> Result<(), Failure> {
+    let has_flag = !args.password.is_empty();
+    let secret = if has_flag { "--password" } else { "the bearer token" };
+    let fault = match (endpoint.is_tls(), is_loopback(endpoint)) {
+        (true, _) if args.credentials.ca().is_some() => return Ok(()),
+        // Juju's load tool always has a password, also for the self-signed `dev-cluster --juju`.
+        (true, true) if has_flag => return Ok(()),
+        (false, true) => return Ok(()),
+        (true, _) => "a CA to verify it; give the server's CA with --ca or TENURE_CA",
+        (false, false) => "TLS; use TLS, and give the server's CA with --ca or TENURE_CA",
+    };
+    Err(Failure::usage(format!("refusing to send {secret} to {endpoint} without {fault}")))
 }
 
 fn endpoints(args: &Claimer) -> Result<Vec<Endpoint>, Failure> {
