@@ -76,6 +76,11 @@ pub(crate) enum Error {
     Unsupported(String),
     #[error("tenure: permission denied: {0}")]
     OtherKeyspace(String),
+    #[error(
+        "tenure: the token has no namespace, so it selects no keyspace: log in with the user name \
+         keyspace=NAME, or use a token of that namespace. Keys written without either are in keyspace=etcd"
+    )]
+    NoKeyspace,
 }
 
 impl Error {
@@ -98,7 +103,7 @@ impl Error {
             | Error::NoCredential
             | Error::WrongPassword
             | Error::Invalid(_) => Code::InvalidArgument,
-            Error::InvalidToken => Code::Unauthenticated,
+            Error::InvalidToken | Error::NoKeyspace => Code::Unauthenticated,
             Error::Denied | Error::OtherKeyspace(_) => Code::PermissionDenied,
             Error::SessionExpired | Error::NotElected | Error::NobodyElected | Error::NoLeaderKey => {
                 Code::Unknown

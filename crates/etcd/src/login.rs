@@ -1,7 +1,8 @@
 //! Authenticates clients. A member stores no sessions, so the token of a login carries all its state.
 //!
 //! The password is a token of Tenure. The user name `keyspace=NAME` states the keyspace, and other
-//! user names are ignored. The login returns:
+//! user names are ignored. A token without a namespace must state it, because a client in a default
+//! keyspace would not exclude its peers. The login returns:
 //!
 //! ```text
 //! PASSWORD                  if the credential leads to the keyspace by itself
@@ -16,6 +17,7 @@ use data_encoding::HEXLOWER;
 use crate::call::Port;
 use crate::error::Error;
 use crate::service::{AccessError, Caller, Service};
+use crate::transport::format::Format;
 use crate::transport::metadata;
 use crate::wire::{AuthenticateRequest, AuthenticateResponse};
 
@@ -34,24 +36,37 @@ pub(crate) async fn log_in<S: Service>(
         Err(AccessError::Missing | AccessError::Invalid) => return Err(Error::WrongPassword),
         result => result?,
     };
-    if let Some(keyspace) = stated_keyspace(&request.name)
-        && port.service.select_keyspace(caller.clone(), keyspace)?.namespace() != caller.namespace()
-    {
-        token = format!("{PREFIX}{}.{token}", HEXLOWER.encode(keyspace.as_bytes()));
+    let must_state = caller.must_state_keyspace();
+    match stated_keyspace(&request.name) {
+        Some(keyspace) => {
+            port.service.select_keyspace(caller, keyspace)?;
+            if must_state {
+                token = format!("{PREFIX}{}.{token}", HEXLOWER.encode(keyspace.as_bytes()));
+            }
+        }
+        None if must_state => return Err(Error::NoKeyspace),
+        None => {}
     }
     Ok(AuthenticateResponse { header: port.header(0), token })
 }
 
 /// The client of any other call.
-pub(crate) async fn caller<S: Service>(port: &Port<S>, parts: &Parts) -> Result<S::Caller, AccessError> {
+pub(crate) async fn caller<S: Service>(
+    port: &Port<S>,
+    parts: &Parts,
+    format: Format,
+) -> Result<S::Caller, Error> {
     let token = metadata::token(&parts.headers);
-    match token.and_then(split) {
-        Some((keyspace, password)) => {
-            let caller = port.service.authenticate(parts, Some(password)).await?;
-            port.service.select_keyspace(caller, &keyspace)
-        }
-        None => port.service.authenticate(parts, token).await,
+    if let Some((keyspace, password)) = token.and_then(split) {
+        let caller = port.service.authenticate(parts, Some(password)).await?;
+        return Ok(port.service.select_keyspace(caller, &keyspace)?);
     }
+    let caller = port.service.authenticate(parts, token).await?;
+    if caller.must_state_keyspace() {
+        // Only etcd's own text makes a gRPC client log in again, which succeeds or explains why not.
+        return Err(if matches!(format, Format::Grpc) { Error::InvalidToken } else { Error::NoKeyspace });
+    }
+    Ok(caller)
 }
 
 /// Tolerates letter case, spaces, and the quotes that a file of variables can leave in a value. Such

@@ -114,7 +114,7 @@ async fn dispatch<S: Service>(
             format.encode(&cluster::members(&port, parts))
         }
         _ => {
-            let caller = login::caller(&port, parts).await?;
+            let caller = login::caller(&port, parts, format).await?;
             let requires_leader = metadata::requires_leader(&parts.headers);
             // A keep-alive stream that a short stall has ended must not fail for good when it returns.
             if requires_leader

@@ -86,6 +86,11 @@ pub trait Caller: Clone + Send + Sync + 'static {
     /// The namespace of its keyspace and leases.
     fn namespace(&self) -> &Namespace;
 
+    /// Whether its password leads to no keyspace, so that its user name must state one.
+    fn must_state_keyspace(&self) -> bool {
+        false
+    }
+
     /// The holder of the leases that it is granted.
     fn holder(&self) -> &Holder;
 

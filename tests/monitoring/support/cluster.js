@@ -61,12 +61,13 @@ export class Member {
     return this;
   }
 
-  #connectionOptions() {
+  /** @param {string} [prefix] Precedes the token. */
+  #connectionOptions(prefix = "") {
     return {
       ca: this.caFile ? readFileSync(this.caFile) : undefined,
       headers: {
         "content-type": "application/json",
-        ...(this.token && { authorization: `Bearer ${this.token}` }),
+        ...(this.token && { authorization: `Bearer ${prefix}${this.token}` }),
       },
     };
   }
@@ -81,10 +82,12 @@ export class Member {
    * @param {object} [body] Makes the request a POST.
    */
   async call(path, body) {
-    const url = path.startsWith("/v3/") ? this.etcdUrl : this.url;
+    const isEtcd = path.startsWith("/v3/");
+    const url = isEtcd ? this.etcdUrl : this.url;
     const request = (this.caFile ? https : http).request(url + path, {
       method: body ? "POST" : "GET",
-      ...this.#connectionOptions(),
+      // A login with the user name keyspace=etcd returns the token with this prefix.
+      ...this.#connectionOptions(isEtcd ? "keyspace.65746364." : ""),
     });
     const [response] = await once(request.end(JSON.stringify(body)), "response");
     const content = await text(response);

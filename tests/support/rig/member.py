@@ -134,9 +134,18 @@ class Member(Process):
         )
 
     def etcd(self, path: str, body: Any) -> tuple[int, Any]:
-        """Makes one `request` to etcd's JSON gateway."""
-        headers = {"authorization": self.token} if self.token else {}
-        return request(self.etcd_address, "POST", path, body, headers=headers, tls=self.tls)
+        """Makes a `request` to etcd's JSON gateway. A token without a namespace uses `etcd`."""
+
+        def post(path: str, body: Any, token: str | None) -> tuple[int, Any]:
+            headers = {"authorization": token} if token else {}
+            return request(self.etcd_address, "POST", path, body, headers=headers, tls=self.tls)
+
+        response = post(path, body, self.token)
+        if response[0] != 401:
+            return response
+        login = {"name": "keyspace=etcd", "password": self.token}
+        status, answer = post("/v3/auth/authenticate", login, None)
+        return post(path, body, answer["token"]) if status == 200 else (status, answer)
 
     def ask(self, path: str, body: Any = None) -> Any:
         """Repeats a GET, or a POST of `body`, while the cluster is unavailable. It must succeed."""

@@ -43,6 +43,12 @@ impl Gateway {
         Gateway { address: self.address, token: Some(token.to_owned()) }
     }
 
+    /// Logs in with a token, and states the keyspace.
+    pub fn logged_in(&self, keyspace: &str, token: &str) -> Gateway {
+        let login = json!({"name": format!("keyspace={keyspace}"), "password": token});
+        self.with_token(self.done("auth/authenticate", &login)["token"].as_str().unwrap())
+    }
+
     fn request(&self, path: &str, body: &Value) -> String {
         let token = self.token.as_ref().map_or(String::new(), |token| format!("authorization: {token}\r\n"));
         let (host, length) = (self.address, body.to_string().len());

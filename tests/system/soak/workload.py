@@ -71,7 +71,9 @@ class Client:
         opening = open_session(self.member, self.tls, self.login.token)
         self.session: Session = await stack.enter_async_context(opening)
         channels = stack.enter_context(contextlib.ExitStack())
-        self.channel = Grpc(channels, self.member.etcd_address, self.login)
+        # The result of a login with the user name keyspace=etcd.
+        token = f"keyspace.{b'etcd'.hex()}.{self.login.token}"
+        self.channel = Grpc(channels, self.member.etcd_address, Login(self.login.ca, token))
         claims = [claim(unique("leader/"), ttl_ms=HOUR_MS) for _ in range(LEADERS)]
         self.leaders = await self.session.bulk("claim", claims)
         watching = await self.session.call("watch", {"prefix": "job/"})

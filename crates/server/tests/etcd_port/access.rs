@@ -20,7 +20,8 @@ fn password_is_a_token() {
     let (member, anonymous) = guarded();
     let login =
         |password: &str| anonymous.call("auth/authenticate", &json!({"name": "x", "password": password}));
-    assert_eq!(login(&member.admin).json()["token"], member.admin);
+    let token = member.token("db", "app-admin", &in_prod()).1;
+    assert_eq!(login(&token).json()["token"], token);
     let unknown = server::Secret::draw().reveal();
     assert_eq!(code(&login(&unknown)), INVALID_ARGUMENT);
     assert_eq!(code(&anonymous.range("k")), INVALID_ARGUMENT);
@@ -43,7 +44,7 @@ fn each_role_has_its_rights() {
         ("backup", json!({}), false, false),
     ];
     for (role, namespace, may_read, may_write) in roles {
-        let gateway = anonymous.with_token(&member.token("etcd", role, &namespace).1);
+        let gateway = anonymous.logged_in("prod", &member.token("etcd", role, &namespace).1);
         let (key, id) = (json!({"key": base64("k")}), json!({"ID": 26}));
         let calls = [
             ("kv/range", &key, may_read),
@@ -77,7 +78,7 @@ fn credential_selects_the_keyspace() {
     let (member, anonymous) = guarded();
     let of =
         |namespace| anonymous.with_token(&member.token("db", "operator", &json!({"namespace": namespace})).1);
-    let (admin, default, prod) = (anonymous.with_token(&member.admin), of("etcd"), of("prod"));
+    let (admin, default, prod) = (anonymous.logged_in("etcd", &member.admin), of("etcd"), of("prod"));
     assert_eq!((code(&admin.grant(26)), code(&admin.put("k", "admin's", 26))), (0, 0));
     assert_eq!((default.value("k").as_deref(), prod.value("k")), (Some("admin's"), None));
     assert_eq!((default.keep_alive(26), prod.keep_alive(26)), (true, false));
@@ -111,7 +112,7 @@ fn application_called_etcd_cannot_touch_etcd_leases() {
 fn revoked_token_ends_only_its_own_streams() {
     let (member, anonymous) = guarded();
     let (id, token) = member.token("r", "reader", &json!({}));
-    let (admin, reader) = (anonymous.with_token(&member.admin), anonymous.with_token(&token));
+    let (admin, reader) = (anonymous.logged_in("etcd", &member.admin), anonymous.logged_in("etcd", &token));
     let (mut kept, ended) = (admin.watch("k"), reader.watch("k"));
     member.revoke(&id);
     assert_eq!(ended.end(), UNAUTHENTICATED);
@@ -123,7 +124,8 @@ fn revoked_token_ends_only_its_own_streams() {
 #[test]
 fn claim_rate_limits_grants_and_puts_but_not_keep_alives_or_deletes() {
     let (member, anonymous) = guarded();
-    let gateway = anonymous.with_token(&member.token("o", "operator", &json!({"claims_per_second": 1})).1);
+    let gateway =
+        anonymous.logged_in("etcd", &member.token("o", "operator", &json!({"claims_per_second": 1})).1);
     assert_eq!(code(&gateway.grant(26)), 0);
     until("a put is over the quota", || code(&gateway.put("k", "v", 26)) == UNAVAILABLE);
     until("a grant is over the quota", || code(&gateway.grant(0)) == UNAVAILABLE);
@@ -135,7 +137,7 @@ fn claim_rate_limits_grants_and_puts_but_not_keep_alives_or_deletes() {
 #[test]
 fn audit_log_has_keys_but_no_values() {
     let (member, anonymous) = guarded();
-    let admin = anonymous.with_token(&member.admin);
+    let admin = anonymous.logged_in("etcd", &member.admin);
     assert_eq!((code(&admin.grant(26)), admin.keep_alive(26)), (0, true));
     let put = |key| json!({"request_put": {"key": base64(key), "value": base64("hunter2")}});
     admin.done("kv/txn", &json!({"success": [put("/b"), {"request_txn": {"success": [put("/a")]}}]}));
@@ -172,7 +174,7 @@ fn user_name_states_the_keyspace() {
     let chosen = choose("keyspace=bu\u{308}ro");
     assert_eq!(code(&anonymous.with_token(&chosen).put("k", "v", 0)), 0);
     assert_eq!(anonymous.with_token(&token).value("k").as_deref(), Some("v"));
-    assert_eq!(anonymous.with_token(&member.admin).value("k"), None);
+    assert_eq!(anonymous.logged_in("etcd", &member.admin).value("k"), None);
 
     let edited = anonymous.with_token(&choose("keyspace=db").replace(&member.admin, &token));
     assert_eq!([code(&edited.range("k")), code(&edited.put("k", "v", 0))], [PERMISSION_DENIED; 2]);

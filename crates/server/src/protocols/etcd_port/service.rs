@@ -18,7 +18,8 @@ use crate::protocols::http::health::why_not;
 use crate::service::{Monitor, Service};
 use crate::spelling::composed;
 
-/// The namespace of a caller that has none in its credential, and states none.
+/// The namespace of a caller that cannot state one: it has no credential, or only a certificate
+/// without a namespace.
 const NAMESPACE_DEFAULT: &str = "etcd";
 const OVERLOADED: AccessError =
     AccessError::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN });
@@ -43,6 +44,12 @@ pub(super) struct EtcdCaller {
 impl etcd::Caller for EtcdCaller {
     fn namespace(&self) -> &Namespace {
         &self.namespace
+    }
+
+    fn must_state_keyspace(&self) -> bool {
+        let principal = &self.caller.principal;
+        principal.namespace.is_none()
+            && !matches!(principal.source, Source::Certificate { .. } | Source::Unasked)
     }
 
     fn holder(&self) -> &Holder {
