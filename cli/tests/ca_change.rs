@@ -190,6 +190,11 @@ fn early_retirement_is_refused_by_the_command_and_by_a_member() {
     assert_eq!(ca(&["switch"]).0, Some(0));
     cluster.renew();
     copy_pair("old", "node/peer");
+    drop(cluster.members[2].take());
+    let (code, stderr) = ca(&["retire", "--patience", "2s"]);
+    assert!(code == Some(1) && stderr.contains("3."), "a stopped member may have an old one: {stderr}");
+    let closed = Port::reserve();
+    assert_eq!(ca(&["retire", "--endpoints", &format!("https://{}", closed.address)]).0, Some(3));
     cluster.restart(3);
     until("status names member 3", || {
         let status = cluster.members[0].as_ref().unwrap().operator(&["status"]).output().unwrap();

@@ -2,6 +2,7 @@
 //! files; this module prints what to copy where, and the next step.
 
 use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use server::{
@@ -34,12 +35,12 @@ enum Command {
     Switch(Folder),
     /// Step 3: stop trusting the old CAs.
     ///
-    /// It fails while a member that it can reach uses a certificate from an old CA. By default, it
+    /// It fails unless every member reports certificates from the new CAs. By default, it
     /// connects with the endpoints and the operator's certificate in DIR.
     Retire {
         #[command(flatten)]
         folder: Folder,
-        /// Do not check the members.
+        /// Do not check the members, as on a machine without a network.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -108,53 +109,49 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Fails if a member uses an old CA. An unreachable member only causes a warning, because the
-/// folder with the CA keys may be on a machine without a network.
+/// Fails unless every member has new certificates. The others would lock out a member with old ones.
 fn check_members(cluster: &ClusterArgs, plan: &Retirement, is_managed: bool) -> Result<(), Failure> {
-    const ADVICE: &str = "Before you copy the CA files, check that each member has new certificates";
-    if is_managed && !cluster.credentials.has_identity() {
+    if !cluster.credentials.has_identity() {
         return Err(Failure::usage(
             "checking the members needs a credential: set TENURE_ACCESS_FILE, or add --force",
         ));
     }
-    if !cluster.credentials.has_identity() {
-        say(format!(
-            "warning: no member was checked, because the folder has no operator's certificate. {ADVICE}"
-        ));
-        return Ok(());
-    }
-    let overview = match runtime()?.block_on(status::fetch(cluster)) {
-        Ok(overview) => overview,
-        Err(failure) if failure.exit != Exit::Unavailable => {
+    let began = Instant::now();
+    let (old, unknown) = loop {
+        let overview = runtime()?.block_on(status::fetch(cluster)).inspect_err(|_| {
             say("Nothing was changed, because the members could not be checked; --force skips that check.");
-            return Err(failure);
+        })?;
+        let has = |id: &String, keys: &[String]| {
+            overview.issuers.get(id).into_iter().flatten().any(|key| keys.contains(key))
+        };
+        let ids = overview.status.members.iter().map(|member| member.id.to_string());
+        let (old, mut unknown): (Vec<_>, Vec<_>) = ids.partition(|id| has(id, &plan.old_key_ids));
+        unknown.retain(|id| !has(id, &plan.new_key_ids));
+        // The others need a moment to reach a member that has just started.
+        if unknown.is_empty() || !old.is_empty() || began.elapsed() >= cluster.patience {
+            break (old, unknown);
         }
-        Err(failure) => {
-            say(format!("warning: no member was checked ({failure}). {ADVICE}"));
-            return Ok(());
-        }
+        std::thread::sleep(Duration::from_millis(200));
     };
-    let mut old = Vec::new();
-    for id in overview.status.members.iter().map(|member| member.id.to_string()) {
-        let issuers = || overview.issuers.get(&id).into_iter().flatten();
-        if issuers().any(|key| plan.old_key_ids.contains(key)) {
-            old.push(id);
-        } else if !issuers().any(|key| plan.new_key_ids.contains(key)) {
-            say(format!("warning: member {id} did not report a certificate from the new CAs. {ADVICE}"));
-        }
-    }
-    if old.is_empty() {
-        return Ok(());
-    }
-    let remedy = if is_managed {
-        "copy ca/*.key to them"
+    let message = if !old.is_empty() {
+        let remedy = if is_managed {
+            "copy ca/*.key to them"
+        } else {
+            "renew their certificates with `tenure init --renew`"
+        };
+        format!(
+            "these members still use a certificate from an old CA: {}. Nothing was changed; {remedy}, \
+             or add --force to lock them out",
+            old.join(", ")
+        )
+    } else if !unknown.is_empty() {
+        format!(
+            "these members did not report a certificate from the new CAs: {}. Nothing was changed; start \
+             or remove them, or add --force if you know that they have one",
+            unknown.join(", ")
+        )
     } else {
-        "renew their certificates with `tenure init --renew`"
+        return Ok(());
     };
-    let message = format!(
-        "these members still use a certificate from an old CA: {}. Nothing was changed; {remedy}, \
-         or add --force to lock them out",
-        old.join(", ")
-    );
     Err(Failure::new(Exit::Refused, "members", message))
 }
