@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
-use api::wire::{ChangeMembers, ClusterStatus, Invitees, Members};
+use api::wire::{ChangeMembers, Invitees, Members};
 use clap::{ArgGroup, Args};
 use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
 
-use super::invitation;
+use super::{invitation, status};
 use crate::connect::{AdminArgs, ClusterArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
@@ -143,11 +143,9 @@ fn join_token(id: u64, lifetime: Duration, cluster: &ClusterArgs, json: JsonFlag
     Ok(Exit::Done)
 }
 
-/// Whether the cluster reports the PostgreSQL store. Versions that lack the status call support
-/// only Raft.
+/// Whether the cluster has the PostgreSQL store.
 fn uses_database(cluster: &ClusterArgs) -> Result<bool, Failure> {
-    let body = runtime()?.block_on(cluster.download("/v1/status")).unwrap_or_default();
-    Ok(serde_json::from_slice(&body).is_ok_and(|status: ClusterStatus| status.store == "postgresql"))
+    Ok(runtime()?.block_on(status::fetch(cluster))?.status.store == "postgresql")
 }
 
 fn check(id: u64, members: &Members) -> Result<(), Failure> {
