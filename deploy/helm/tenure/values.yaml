@@ -177,7 +177,7 @@ backup:
   # Required. Your PersistentVolumeClaim for the backups.
   claimName: ""
   # After a backup, deletes all but this many of the cluster's *.backup files. 0 deletes nothing.
-  keep: 0
+  keep: 8
   # With prometheusRule, an alert fires if the last success is older. It needs kube-state-metrics.
   maxAgeHours: 26
   # A Secret with a token of the role `backup` under the key `token`. Default: a client certificate

@@ -123,10 +123,11 @@ class Values(Case):
         job = find(manifests, "CronJob", "tenure-backup")["metadata"]["name"]
         self.assertEqual(age["labels"], {"namespace": "7", "cronjob": job})
 
-    def test_backups_are_deleted_only_on_request(self) -> None:
-        self.assertNotIn("--keep", str(self.render(EVERYTHING)))
-        manifests = self.render(EVERYTHING | {"backup": ENABLED | {"claimName": "a", "keep": 7}})
-        self.assertIn("'--keep', '7'", str(find(manifests, "CronJob", "tenure-backup")))
+    def test_eight_backups_are_kept_by_default(self) -> None:
+        job = find(self.render(EVERYTHING), "CronJob", "tenure-backup")
+        self.assertIn("'--keep', '8'", str(job))
+        manifests = self.render(EVERYTHING | {"backup": ENABLED | {"claimName": "a", "keep": 0}})
+        self.assertNotIn("--keep", str(find(manifests, "CronJob", "tenure-backup")))
 
     def test_upgrade_refuses_a_restore(self) -> None:
         result = self.helm("template tenure --is-upgrade", RESTORE)
