@@ -13,6 +13,8 @@ from rig import Member, attempt_tenure, new_folder
 KEY = rsa.generate_private_key(65_537, 2_048)
 MODULUS = KEY.public_key().public_numbers().n.to_bytes(256, "big")
 ACCOUNT = "system:serviceaccount:prod"
+#: Only a name here: the keys come from a file.
+GITHUB = "https://token.actions.githubusercontent.com"
 
 
 def encode(data: bytes) -> str:
@@ -50,7 +52,7 @@ class Site:
     def check(self, code: int = 0) -> str:
         done = attempt_tenure("config", "check", self.file)
         assert done.returncode == code, done
-        return done.stderr
+        return done.stdout + done.stderr
 
     def whoami(self, subject: str, seconds: int = 600) -> str:
         """The principal's name, or the refusal."""
@@ -64,16 +66,15 @@ class Site:
         return done.stdout.split("\t")[0] or done.stderr
 
 
-def test_exact_binding_wins_only_with_the_setting(stack: contextlib.ExitStack) -> None:
+def test_exact_binding_wins_by_default(stack: contextlib.ExitStack) -> None:
     site = Site(stack, {f"{ACCOUNT}:*": "*", f"{ACCOUNT}:deploy": "exact"})
     site.member.start()
-    assert "2 bindings match" in site.whoami(f"{ACCOUNT}:deploy")
-    assert "auth.prefer_exact_bindings" in site.check()
-    assert "auth.prefer_exact_bindings" in site.member.log.read_text()
-    site.restart_with("prefer_exact_bindings = true", after="[auth]")
-    assert "warning" not in site.check()
     assert site.whoami(f"{ACCOUNT}:deploy") == "exact"
     assert site.whoami(f"{ACCOUNT}:web") == "web"
+    assert "warning" not in site.check()
+    site.restart_with("prefer_exact_bindings = false", after="[auth]")
+    assert "2 bindings match" in site.whoami(f"{ACCOUNT}:deploy")
+    assert "both match" in site.check()
 
 
 def test_double_star_admits_all_branches_and_nothing_else(stack: contextlib.ExitStack) -> None:
@@ -86,12 +87,22 @@ def test_double_star_admits_all_branches_and_nothing_else(stack: contextlib.Exit
         assert "0 bindings match" in site.whoami(f"repo:org/shop:{rest}")
 
 
-def test_single_star_keeps_its_meaning_with_a_warning(stack: contextlib.ExitStack) -> None:
-    site = Site(stack, {"repo:org/shop:*": "ci"})
-    site.member.start()
-    assert site.whoami("repo:org/shop:pull_request") == "ci"
-    assert "0 bindings match" in site.whoami("repo:org/shop:ref:refs/heads/main")
-    assert "refs/heads/**" in site.check()
+@pytest.mark.parametrize(
+    ("issuer", "subject", "remedy"),
+    [
+        ("https://issuer.invalid", "repo:org/shop:*", "refs/heads/**"),
+        ("https://issuer.invalid", "repo:org/shop:**", "refs/heads/**"),
+        (GITHUB, "repo:*/shop:ref:refs/heads/main", "your own organization"),
+    ],
+)
+def test_binding_that_admits_strangers_is_refused(
+    stack: contextlib.ExitStack, issuer: str, subject: str, remedy: str
+) -> None:
+    site = Site(stack, {subject: "ci"})
+    site.file.write_text(site.file.read_text().replace("https://issuer.invalid", issuer))
+    assert remedy in site.check(code=2)
+    served = attempt_tenure("serve", f"--config={site.file}", "--listen=127.0.0.1:0")
+    assert (served.returncode, remedy in served.stderr) == (2, True), served
 
 
 def test_refusal_of_a_long_jwt_names_a_setting_that_works(stack: contextlib.ExitStack) -> None:

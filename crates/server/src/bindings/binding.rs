@@ -13,6 +13,12 @@ use crate::spelling::composed;
 
 const LIFETIME_MAX_DEFAULT: Duration = Duration::from_hours(24);
 
+/// Issuers that sign JWTs for anyone, with any audience.
+const PUBLIC_ISSUERS: [&str; 3] =
+    ["https://token.actions.githubusercontent.com", "https://gitlab.com", "https://accounts.google.com"];
+/// The beginnings of their subjects that leave the owner open.
+const ANY_OWNER: [&str; 3] = ["*", "repo:*", "project_path:*"];
+
 /// A valid binding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Binding {
@@ -123,7 +129,7 @@ impl Binding {
         let role = role.ok_or_else(|| format!("`role` must be one of {}", roles.join(", ")))?;
         let namespace = fields.optional("namespace");
         let name = fields.required("name")?;
-        let binding = Binding { proof, pattern, prefers_exact: false, role, namespace, name };
+        let binding = Binding { proof, pattern, prefers_exact: true, role, namespace, name };
         if let Some(key) = fields.0.keys().next() {
             return Err(format!("the field {} is unknown, or does not fit the other fields", Quoted(key)));
         }
@@ -157,8 +163,43 @@ impl Binding {
                 "`namespace` is missing",
             ),
             (self.namespace.is_none() || self.role != Role::Backup, "the role backup has no namespace"),
+            (
+                !self.admits_any_owner(),
+                "anyone can get a JWT with this `subject` from this issuer: name your own organization, \
+                 group or account in place of the first *",
+            ),
+            (
+                !self.admits_pull_requests(),
+                "the final wildcard admits GitHub's pull requests: write repo:ORG/REPO:ref:refs/heads/** for \
+                 all branches, and another binding with repo:ORG/REPO:pull_request if you mean those too",
+            ),
         ];
         rules.iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, fault)| Err((*fault).to_owned()))
+    }
+
+    fn admits_any_owner(&self) -> bool {
+        matches!(&self.proof, Proof::Jwt { issuer, .. } if PUBLIC_ISSUERS.contains(&issuer.as_str()))
+            && ANY_OWNER.iter().any(|start| self.pattern.starts_with(start))
+    }
+
+    /// Whether a final wildcard matches the subject that GitHub Actions gives to a pull request's jobs.
+    fn admits_pull_requests(&self) -> bool {
+        let subject = self.filled_from("repo:*/*:pull_request");
+        let is_pull_request = subject.starts_with("repo:") && subject.ends_with(":pull_request");
+        let is_jwt = matches!(self.proof, Proof::Jwt { .. });
+        is_jwt && is_pull_request && self.pattern.ends_with('*') && self.apply(&subject).is_some()
+    }
+
+    /// Fills the wildcards from another pattern. If any identity matches both, then the result does.
+    pub(super) fn filled_from(&self, pattern: &str) -> String {
+        let mut others = pattern.split_inclusive(self.separators());
+        let mut identity = String::new();
+        for segment in self.pattern.split_inclusive(self.separators()) {
+            let other = others.next().filter(|other| segment.starts_with('*') && *other != "**");
+            identity += other.unwrap_or(segment);
+        }
+        identity.extend(others);
+        identity
     }
 
     fn has_other_keys(&self, other: &Binding) -> bool {
@@ -181,7 +222,7 @@ impl Binding {
         }
     }
 
-    pub(super) fn is_exact(&self) -> bool {
+    fn is_exact(&self) -> bool {
         !self.pattern.contains('*')
     }
 
@@ -197,7 +238,7 @@ impl Binding {
     }
 
     /// A slash always ends a segment, so that a wildcard cannot reach under another app's lease.
-    pub(super) fn separators(&self) -> &'static [char] {
+    fn separators(&self) -> &'static [char] {
         if matches!(self.proof, Proof::CommonName(_)) { &['.', ':', '/'] } else { &[':', '/'] }
     }
 
@@ -237,7 +278,7 @@ impl Binding {
     }
 
     /// What members must agree on. Paths may differ. Members of two versions compare this text.
-    pub(super) fn rule(&self) -> String {
+    pub(super) fn rule(&self, with_priority: bool) -> String {
         let proof = match &self.proof {
             Proof::Jwt { issuer, audience, lifetime_max, .. } => {
                 format!("{issuer}\t{audience}\t{}", lifetime_max.as_secs())
@@ -247,6 +288,6 @@ impl Binding {
         };
         let namespace = self.namespace.as_deref().unwrap_or_default();
         let rule = [&proof, &self.pattern, self.role.as_str(), namespace, &self.name].join("\t");
-        if self.has_priority() { rule + "\tpriority" } else { rule }
+        if with_priority && self.has_priority() { rule + "\tpriority" } else { rule }
     }
 }

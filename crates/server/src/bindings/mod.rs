@@ -11,10 +11,10 @@
 mod binding;
 mod issuer;
 mod jwt;
+mod overlap;
 mod signatures;
 #[cfg(test)]
 mod tests;
-mod warnings;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ use lease::Role;
 use binding::Proof;
 pub(crate) use binding::{Binding, parse};
 use issuer::Issuer;
-pub(crate) use warnings::warnings;
+pub(crate) use overlap::warnings;
 
 use crate::tls::{Fingerprint, Leaf};
 
@@ -111,7 +111,9 @@ impl Bindings {
 
     /// The same on members with the same rules, in any order. Empty without bindings.
     pub(crate) fn digest(&self) -> String {
-        let mut rules: Vec<_> = self.list.iter().map(Binding::rule).collect();
+        // Members agree if they treat each identity alike, so a priority without effect does not count.
+        let with_priority = overlap::has_exception(&self.list);
+        let mut rules: Vec<_> = self.list.iter().map(|binding| binding.rule(with_priority)).collect();
         rules.sort();
         if rules.is_empty() {
             String::new()

@@ -156,9 +156,13 @@ fn unsafe_or_mistyped_binding_is_refused() {
     }
 }
 
+fn parse_subject(issuer: &str, subject: &str) -> Result<Vec<Binding>, String> {
+    let fields = "keys='k', audience='t', role='app', namespace='prod', name='n'";
+    parse(&format!("[{{issuer='{issuer}', subject='{subject}', {fields}}}]"), Path::new(""))
+}
+
 fn with_subject(subject: &str) -> Binding {
-    let fields = "issuer='a', keys='k', audience='t', role='app', namespace='prod', name='n'";
-    parse(&format!("[{{subject='{subject}', {fields}}}]"), Path::new("")).unwrap().remove(0)
+    parse_subject("a", subject).unwrap().remove(0)
 }
 
 /// All texts that have one to three of `segments` after `s`.
@@ -182,28 +186,51 @@ fn overlap_is_reported_exactly_if_an_identity_matches_both() {
         let matches: Vec<_> = identities.iter().filter(|it| first.apply(it).is_some()).collect();
         for second in &list {
             let overlaps = matches.iter().any(|it| second.apply(it).is_some());
-            let found = warnings(&[first.clone(), second.clone()]);
-            assert_eq!(found.len(), usize::from(overlaps), "{} {}", first.pattern, second.pattern);
+            let one_wins = first.pattern.contains('*') != second.pattern.contains('*');
+            let pair = [first.clone(), second.clone()];
+            let found = (warnings(&pair).len(), overlap::has_exception(&pair));
+            let expected = (usize::from(overlaps && !one_wins), overlaps && one_wins);
+            assert_eq!(found, expected, "{} {}", first.pattern, second.pattern);
         }
     }
 }
 
 #[test]
-fn wildcard_that_admits_pull_requests_is_reported() {
+fn wildcard_that_admits_pull_requests_is_refused() {
     for subject in ["repo:o/r:*", "repo:o@1/*:*", "repo:o/r:**", "repo:o/**"] {
-        assert_eq!(warnings(&[with_subject(subject)]).len(), 1, "{subject}");
+        assert!(parse_subject("a", subject).unwrap_err().contains("pull requests"), "{subject}");
     }
-    for subject in ["repo:o/*:pull_request", "repo:o/r:ref:refs/heads/**", "repo:o/r:environment:*", "sa:**"]
+    for subject in
+        ["repo:o/*:pull_request", "repo:o/r:ref:refs/heads/**", "repo:o/r:environment:*", "sa:**", "*"]
     {
-        assert_eq!(warnings(&[with_subject(subject)]), [""; 0], "{subject}");
+        assert_eq!(parse_subject("a", subject).err(), None, "{subject}");
     }
 }
 
 #[test]
-fn released_digest_changes_only_with_the_preference() {
-    let mut list = ["sa:web", "sa:*"].map(with_subject);
-    let released = Fingerprint::of(b"a\tt\t86400\tsa:*\tapp\tprod\tn\na\tt\t86400\tsa:web\tapp\tprod\tn");
-    assert_eq!(Bindings::new(&list, Path::new("")).digest(), released.to_string());
-    list[0].prefers_exact = true;
-    assert_ne!(Bindings::new(&list, Path::new("")).digest(), released.to_string());
+fn public_issuer_needs_an_owner() {
+    for (issuer, open, owned) in [
+        ("https://token.actions.githubusercontent.com", "repo:*/r:environment:e", "repo:o/*:environment:e"),
+        ("https://gitlab.com", "project_path:**", "project_path:group/**"),
+        ("https://accounts.google.com", "*", "107517467455664443765"),
+    ] {
+        assert!(parse_subject(issuer, open).unwrap_err().contains("anyone"), "{open}");
+        assert_eq!(parse_subject(issuer, owned).err(), None);
+        assert_eq!(parse_subject("https://private.example", open).err(), None);
+    }
+}
+
+#[test]
+fn released_digest_has_the_priority_only_if_it_decides() {
+    for (exact, prefers_exact, mark) in
+        [("sa:web", true, "\tpriority"), ("sa:web", false, ""), ("vm", true, "")]
+    {
+        let mut list = [exact, "sa:*"].map(with_subject);
+        list[0].prefers_exact = prefers_exact;
+        let rules = format!("a\tt\t86400\tsa:*\tapp\tprod\tn\na\tt\t86400\t{exact}\tapp\tprod\tn{mark}");
+        assert_eq!(
+            Bindings::new(&list, Path::new("")).digest(),
+            Fingerprint::of(rules.as_bytes()).to_string()
+        );
+    }
 }

@@ -10,7 +10,7 @@ use crate::bindings::{self, Binding};
 const KEY: &str = "auth.bindings";
 
 pub(super) fn list(raws: &RawSettings) -> Vec<Binding> {
-    let prefers_exact = raws.get("auth.prefer_exact_bindings", value::yes_or_no).unwrap_or(false);
+    let prefers_exact = raws.get("auth.prefer_exact_bindings", value::yes_or_no).unwrap_or(true);
     let parsed = match raws.effective(KEY) {
         None => return Vec::new(),
         Some((RawValue::Array(text), _)) => bindings::parse(text, raws.folder_of(KEY)),

@@ -90,8 +90,8 @@ keys! {
          token is installed once, if the cluster has no other. Default: none.";
     "auth.bindings" = Varies(r#"[]"#): "The roles of JWTs, and of certificates with a common name or a SPIFFE ID: one [[auth.bindings]] table \
          for each, or an inline array in the variable. Use the same list on every member. Default: none.";
-    "auth.prefer_exact_bindings" = Fixed(r#"false"#): "If true, a binding without a * wins over the patterns that match the same identity. Otherwise, \
-         that identity is refused. Use the same value on every member. Default false.";
+    "auth.prefer_exact_bindings" = Fixed(r#"true"#): "If true, a binding without a * wins over the patterns that match the same identity. Otherwise, \
+         that identity is refused. Use the same value on every member. Default true.";
     "auth.keys_cache" = Varies(r#""/var/lib/tenure""#): "The folder in which the member saves the keys that it fetches for auth.bindings. Default: the data \
          folder; with store.url, systemd's STATE_DIRECTORY or else the folder of this file.";
     "audit.file" = Varies(r#""audit.jsonl""#): "The audit log, which records who did what, one JSON object per line. Reopened on SIGHUP, for \
