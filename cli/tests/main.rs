@@ -42,6 +42,7 @@ mod tokens;
 mod slow {
     mod activity;
     mod aged;
+    mod backup_tokens;
     mod ca_change;
     mod claimer;
     mod killed;

@@ -1,4 +1,5 @@
-//! Writes a backup to `backup.folder` whenever the newest one there is older than `backup.every`.
+//! Writes a backup to `backup.folder` whenever the newest one there is older than `backup.every`,
+//! or has other bearer tokens than the cluster. A restore would otherwise revive a revoked token.
 //!
 //! The folder is the only record, so a restart keeps the schedule, and members can share a folder.
 //! A backup gets its name, `tenure-CLUSTER-SECONDS.backup`, only once it is complete and synced.
@@ -40,8 +41,9 @@ pub(crate) async fn keep(
     let pause = CHECK_EVERY.min(schedule.every / 4);
     let (cluster, member) = service.identity();
     let folder = Arc::new(BackupFolder { config, schedule, cluster, member });
+    let mut is_first = true;
     loop {
-        let result = write_if_due(&service, &folder, &state).await;
+        let result = write_if_due(&service, &folder, &state, std::mem::take(&mut is_first)).await;
         let error = result.err().map(|error| format!("{}: {error}", folder.schedule.folder.display()));
         if error.is_some() && error != state.borrow().error {
             tracing::error!(error, "a backup failed: check backup.folder");
@@ -55,10 +57,15 @@ async fn write_if_due(
     service: &Arc<Service>,
     folder: &Arc<BackupFolder>,
     state: &watch::Sender<BackupState>,
+    is_first: bool,
 ) -> io::Result<()> {
     let listed = Arc::clone(folder);
     let newest = spawn_blocking(move || listed.list("backup")).await??.pop().map(|(time, _)| time);
     state.send_modify(|state| state.newest = newest);
+    if is_first {
+        // A member that still replays its log lacks the latest tokens.
+        catch_up(service).await;
+    }
     if !service.expects_backups() {
         catch_up(service).await;
         service.set_backup_marker().await;
@@ -66,21 +73,36 @@ async fn write_if_due(
     let folder = Arc::clone(folder);
     if let Some(time) = newest.filter(|time| wall_seconds() - time < folder.schedule.every.as_secs() as i64) {
         // Missing settings remain a failure until they can be saved.
-        return spawn_blocking(move || folder.save_settings(time)).await?;
+        let listed = Arc::clone(&folder);
+        let saved = spawn_blocking(move || listed.save_settings(time, None).map(|()| listed.tokens_at(time)));
+        if has_tokens(service, saved.await??).await {
+            return Ok(());
+        }
     }
     // A member that is cut off must not replace good backups with its outdated state.
     catch_up(service).await;
     let time = wall_seconds();
+    // A change between these two reads causes another backup.
+    let tokens = service.digest_of_tokens();
     let service = Arc::clone(service);
     let frozen = spawn_blocking(move || service.freeze()).await?;
     let write = move || {
         // A backup without settings is better than none.
-        let settings_result = folder.save_settings(time);
+        let settings_result = folder.save_settings(time, Some(tokens));
         folder.add(&frozen, time).map(|()| settings_result)
     };
     let settings_result = spawn_blocking(write).await??;
     state.send_modify(|state| state.newest = Some(time));
     settings_result
+}
+
+/// Whether the cluster's tokens have this digest. Another member's backup may be ahead of this member.
+async fn has_tokens(service: &Service, digest: Option<String>) -> bool {
+    if digest == Some(service.digest_of_tokens()) {
+        return true;
+    }
+    catch_up(service).await;
+    digest == Some(service.digest_of_tokens())
 }
 
 async fn catch_up(service: &Service) {
@@ -124,14 +146,20 @@ impl BackupFolder {
     }
 
     /// Saves the settings for the backup of this time, unless it has some.
-    fn save_settings(&self, time: i64) -> io::Result<()> {
+    fn save_settings(&self, time: i64, tokens: Option<String>) -> io::Result<()> {
         let path = self.path(time, SAVED_EXTENSION);
         if path.try_exists()? {
             return Ok(());
         }
-        let text = SavedSettings::text(&self.config)
+        let text = SavedSettings::text(&self.config, tokens)
             .map_err(|error| io::Error::other(format!("the backup lacks the settings, because {error}")))?;
         self.write(&path, |file| file.write_all(text.as_bytes()))
+    }
+
+    /// The digest of the tokens in the backup of this time.
+    fn tokens_at(&self, time: i64) -> Option<String> {
+        let text = fs::read_to_string(self.path(time, SAVED_EXTENSION)).ok()?;
+        toml::from_str::<SavedSettings>(&text).ok()?.tokens
     }
 
     /// Writes a backup, and deletes the surplus.
@@ -140,7 +168,16 @@ impl BackupFolder {
         let path = self.path(time, "backup");
         self.write(&path, |file| frozen.encode(self.cluster, self.member, |piece| file.write_all(&piece)))?;
         tracing::info!(path = %path.display(), "wrote a backup");
-        for (_, old) in self.list("backup")?.iter().rev().skip(self.schedule.keep) {
+        let mut kept = self.list("backup")?;
+        let mut surplus = Vec::new();
+        // Otherwise a few changes of tokens would displace all older backups.
+        if let [.., (first, _), _, (last, _)] = kept[..]
+            && last - first < self.schedule.every.as_secs() as i64
+        {
+            surplus.push(kept.remove(kept.len() - 2));
+        }
+        surplus.extend(kept.drain(..kept.len().saturating_sub(self.schedule.keep)));
+        for (_, old) in &surplus {
             files::remove(old)?;
             files::remove(&old.with_extension(SAVED_EXTENSION))?;
         }

@@ -40,6 +40,8 @@ pub(crate) struct SavedSettings {
     pub(super) port: Option<u16>,
     /// The certificates in `tls.client_ca`.
     pub(super) client_ca: Option<String>,
+    /// The digest of the backup's bearer tokens, if it is known.
+    pub(crate) tokens: Option<String>,
     pub(super) settings: Table,
     /// As [`public_files`].
     #[serde(default)]
@@ -48,9 +50,9 @@ pub(crate) struct SavedSettings {
 
 impl SavedSettings {
     /// The text of the file beside a backup. It has no secret.
-    pub(crate) fn text(config: &Config) -> Result<String, AnyError> {
+    pub(crate) fn text(config: &Config, tokens: Option<String>) -> Result<String, AnyError> {
         let head = "# The settings of the member that wrote this backup, for `tenure restore --host`.";
-        Ok(format!("{head}\n\n{}", toml::to_string(&SavedSettings::of(config)?)?))
+        Ok(format!("{head}\n\n{}", toml::to_string(&SavedSettings { tokens, ..SavedSettings::of(config)? })?))
     }
 
     pub(super) fn of(config: &Config) -> Result<SavedSettings, AnyError> {
@@ -66,6 +68,7 @@ impl SavedSettings {
         Ok(SavedSettings {
             port: Some(config.listen.port()),
             client_ca: config.tls.as_ref().and_then(|tls| public_part(tls.ca.as_ref()?)),
+            tokens: None,
             files: public_files(config, &settings),
             settings,
         })

@@ -11,6 +11,7 @@ use crate::connection_limit::Permit;
 use crate::metrics::BackupState;
 use crate::service::replies::unavailable;
 use crate::service::{Service, stopping, unanswered};
+use crate::tls::Fingerprint;
 
 /// Maximum concurrent backups. Each backup keeps a frozen copy of the whole table in memory, while
 /// the live table continues to change.
@@ -55,6 +56,14 @@ impl Service {
         self.backend
             .peek(&mut |table, _| is_set = table.settings().namespaces.contains_key(BackupState::MARKER));
         is_set
+    }
+
+    /// Changes whenever a bearer token is created, revoked or forgotten. It covers no secret.
+    pub(crate) fn digest_of_tokens(&self) -> String {
+        let mut tokens = Arc::default();
+        self.backend.peek(&mut |table, _| tokens = Arc::clone(&table.settings().credentials));
+        let states: Vec<_> = tokens.iter().map(|(id, token)| format!("{id} {}", token.revoked)).collect();
+        Fingerprint::of(states.join("\n").as_bytes()).to_string()
     }
 
     /// Tries once to set [`BackupState::MARKER`].
