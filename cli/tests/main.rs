@@ -45,6 +45,7 @@ mod slow {
     mod backup_tokens;
     mod ca_change;
     mod claimer;
+    mod inheritance;
     mod killed;
     mod long_lists;
     mod managed;

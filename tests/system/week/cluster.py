@@ -24,7 +24,6 @@ MACHINES_MAX = 6
 BACKUP = """
 [backup]
 folder = "{folder}"
-inherit = true
 every = "10s"
 """
 #: It terminates TLS, as in docs/reference/proxies.md. Only its own handshake finds a frozen member.

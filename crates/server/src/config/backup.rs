@@ -27,7 +27,7 @@ impl BackupSchedule {
     pub(super) fn parse(raws: &RawSettings) -> Option<BackupSchedule> {
         let every = raws.get("backup.every", interval).unwrap_or(Duration::from_hours(6));
         let keep = raws.get("backup.keep", |raw| value::up_to(KEEP_MAX, raw)).unwrap_or(8);
-        let is_inherited = raws.get("backup.inherit", value::yes_or_no).unwrap_or(false);
+        let is_inherited = raws.get("backup.inherit", value::yes_or_no).unwrap_or(true);
         Some(BackupSchedule { folder: raws.get_path("backup.folder")?, every, keep, is_inherited })
     }
 

@@ -168,9 +168,10 @@ keys! {
          first snapshot after a start comes earlier, at a different point on each member. 1MiB to 64GiB. Default 64MiB.";
     "backup.folder" = Varies(r#""/var/backups/tenure""#): "A folder to which this member writes backups. Members may share it. Default: none, so the member \
          writes no backups.";
-    "backup.every" = Fixed(r#""6h""#): "The interval between the backups in backup.folder, 1s to 24h. Default 6h.";
+    "backup.every" = Fixed(r#""6h""#): "The interval between the backups in backup.folder, 1s to 24h. A change of the bearer tokens \
+         is backed up within a minute. Default 6h.";
     "backup.keep" = Fixed(r#"8"#): "The number of this cluster's backups to keep in backup.folder, 1 to 10000. Default 8.";
-    "backup.inherit" = Fixed(r#"false"#): "If true, a machine that joins through this member with an invitation gets its backup settings. Default false.";
+    "backup.inherit" = Fixed(r#"true"#): "If true, a machine that joins through this member with an invitation gets its backup settings. Default true.";
     "etcd.listen" = Varies(r#""127.0.0.1:2379""#): "The address for clients of etcd's v3 API, as ADDRESS:PORT. Port 0 picks a free port. The port \
          has the TLS and the authentication of listen, and shares limits.connections with it. Default: none, \
          so the API is off.";
