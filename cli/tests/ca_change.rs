@@ -25,13 +25,18 @@ struct Cluster {
 
 impl Cluster {
     fn start() -> Cluster {
+        Cluster::start_first(3)
+    }
+
+    /// Starts only the first `count` of the three members.
+    fn start_first(count: usize) -> Cluster {
         let parent = TempDir::new().unwrap();
         let (peers, voters) = Port::of_voters();
         let clients = init_three(parent.path(), ["--voters", &voters]);
         let folder = |id: usize| parent.path().join(id.to_string());
         let client = parent.path().join("client");
         fs::create_dir(&client).unwrap();
-        let members = (1..=3).map(|id| Some(Server::of(&folder(id)))).collect();
+        let members = (1..=count).map(|id| Some(Server::of(&folder(id)))).collect();
         let cluster = Cluster { parent, members, _ports: [peers, clients] };
         put(&cluster.folder(1).join("ca/client.crt"), &client.join("ca.crt"));
         cluster.renew_client(&cluster.folder(1));
@@ -213,4 +218,15 @@ fn early_retirement_is_refused_by_the_command_and_by_a_member() {
     drop(member);
     let (code, stderr) = Server::try_spawn(serve(&third)).err().unwrap();
     assert!(code == Some(2) && stderr.contains("no CA in"), "{stderr}");
+}
+
+#[test]
+fn retirement_is_refused_before_the_cluster_has_formed() {
+    let cluster = Cluster::start_first(1);
+    let ca = |step| said(tenure(&["ca", step]).arg(cluster.folder(1)));
+    cluster.step("add");
+    assert_eq!(ca("switch").0, Some(0));
+    cluster.renew();
+    let (code, stderr) = ca("retire");
+    assert!(code == Some(3) && stderr.contains("has no leader"), "{stderr}");
 }

@@ -117,7 +117,7 @@ fn check_members(cluster: &ClusterArgs, plan: &Retirement, is_managed: bool) -> 
         ));
     }
     let began = Instant::now();
-    let (old, unknown) = loop {
+    let (old, unknown, has_leader) = loop {
         let overview = runtime()?.block_on(status::fetch(cluster)).inspect_err(|_| {
             say("Nothing was changed, because the members could not be checked; --force skips that check.");
         })?;
@@ -128,8 +128,9 @@ fn check_members(cluster: &ClusterArgs, plan: &Retirement, is_managed: bool) -> 
         let (old, mut unknown): (Vec<_>, Vec<_>) = ids.partition(|id| has(id, &plan.old_key_ids));
         unknown.retain(|id| !has(id, &plan.new_key_ids));
         // The others need a moment to reach a member that has just started.
-        if unknown.is_empty() || !old.is_empty() || began.elapsed() >= cluster.patience {
-            break (old, unknown);
+        let has_leader = overview.status.leader.is_some();
+        if (unknown.is_empty() && has_leader) || !old.is_empty() || began.elapsed() >= cluster.patience {
+            break (old, unknown, has_leader);
         }
         std::thread::sleep(Duration::from_millis(200));
     };
@@ -150,8 +151,13 @@ fn check_members(cluster: &ClusterArgs, plan: &Retirement, is_managed: bool) -> 
              or remove them, or add --force if you know that they have one",
             unknown.join(", ")
         )
-    } else {
+    } else if has_leader {
         return Ok(());
+    } else {
+        return Err(Failure::unavailable(
+            "the cluster has no leader, so its list of members may be incomplete. Nothing was changed; start \
+             all members, or add --force",
+        ));
     };
     Err(Failure::new(Exit::Refused, "members", message))
 }
