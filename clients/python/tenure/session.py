@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
 
-from .configuration import access
+from .configuration import access, variables
 from .configuration.arguments import (
     Duration,
     check_work,
@@ -17,7 +17,6 @@ from .configuration.arguments import (
     pool_size,
     sorted_names,
 )
-from .configuration.mistakes import check_variable_names
 from .configuration.settings import (
     Endpoints,
     credentials_for,
@@ -52,14 +51,14 @@ def connect(
     reached. Leaving it releases what is still held.
 
     For an `https://HOST:PORT` endpoint, it uses `tls` or the files in TENURE_CA, TENURE_CERT and
-    TENURE_KEY. Its credential is `token`, or the one in TENURE_CREDENTIAL, TENURE_TOKEN_FILE or
-    TENURE_TOKEN. Calls without a namespace use `namespace`, or else TENURE_NAMESPACE, or else
-    `default`. Calls without a holder use `holder`, or else TENURE_HOLDER, or else the name that the
-    credential requires, or else `HOST:PID:RANDOM`.
+    TENURE_KEY. Its credential is `token`, or the one in TENURE_CREDENTIAL or TENURE_TOKEN_FILE.
+    Calls without a namespace use `namespace`, or else TENURE_NAMESPACE, or else `default`. Calls
+    without a holder use `holder`, or else TENURE_HOLDER, or else the name that the credential
+    requires, or else `HOST:PID:RANDOM`.
 
-    The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token that
-    nothing else sets. A client certificate from TENURE_CERT or `tenure.tls.context` replaces its
-    token.
+    The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token.
+    Arguments override it, and a client certificate from `tenure.tls.context` replaces its token. A
+    variable that contradicts the file raises ValueError.
 
     Raises ValueError if certificates are set but no endpoint uses TLS, unless the endpoints are
     arguments: `connect("a:7400")` ignores the certificates. A reconnect resumes the TLS session,
@@ -76,7 +75,11 @@ def open(
 ) -> Session:
     """Like `connect`, but the block starts without the cluster. Waiting calls wait for the cluster,
     and other calls try until their deadline. Raises ValueError if certificates are set, but no
-    endpoint uses TLS."""
+    endpoint uses TLS.
+
+    If the access file does not exist, this call blocks for up to 5 s, because a sidecar may be
+    about to write it."""
+    access.wait(DEADLINE_SECONDS)
     return _new_session(endpoints, tls, token, namespace, holder, connects_first=False)
 
 
@@ -89,15 +92,20 @@ def _new_session(
     *,
     connects_first: bool,
 ) -> Session:
-    check_variable_names()
+    variables.check()
     file = access.from_environment()
+    if file:
+        has_token = token is not None
+        variables.check_beside(
+            file, has_endpoints=bool(endpoints), context=tls, has_token=has_token
+        )
     found = endpoints_of(endpoints, file)
     if not (endpoints and connects_first):
         reject_unused_certificates(found, tls)
     tls, token = credentials_for(found, tls, token, file)
     if not endpoints:
         found = following_file(found, token, file)
-    in_file = file.default_namespace() if namespace is None and file else None
+    in_file = variables.namespace_beside(file) if namespace is None and file else None
     session = Session(
         found, tls=tls, token=token, namespace=namespace, holder=holder, file_namespace=in_file
     )

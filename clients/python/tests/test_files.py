@@ -94,9 +94,8 @@ class Files(unittest.TestCase):
     def test_credential_variable_takes_precedence(self) -> None:
         for variables, found in (
             ({"TENURE_CREDENTIAL": TOKEN, "TENURE_TOKEN": "41"}, TOKEN),
-            ({"TENURE_CREDENTIAL": TOKEN, "TENURE_TOKEN": "tenure-token-99"}, TOKEN),
             ({"TENURE_CREDENTIAL": TOKEN, "TENURE_TOKEN_FILE": "/none"}, TOKEN),
-            ({"TENURE_TOKEN": TOKEN}, TOKEN),
+            ({"TENURE_TOKEN": TOKEN}, None),
             ({"TENURE_TOKEN": "41"}, None),
         ):
             with mock.patch.dict(os.environ, variables, clear=True):

@@ -7,6 +7,7 @@ access       the file in TENURE_ACCESS_FILE; `endpoints` follows its addresses
 tls          certificates and bearer tokens; `tickets` resumes TLS sessions
 files        reads their files; `bearer` checks the form of a token
 credentials  follows the changes of those files
-mistakes     warnings about settings
+variables    refuses mistaken variables, and those that contradict the access file
+mistakes     logs each warning once
 kit          redirects sessions to the servers of `tenure.testing`
 """

@@ -1,12 +1,15 @@
 """The file in TENURE_ACCESS_FILE: endpoints, a CA, a namespace and a token, as one JSON object.
 
-Every other setting overrides it. No error about an invalid file quotes its content or its path.
+Arguments override it, and `variables` refuses the variables that contradict it. No error about an
+invalid file quotes its content or its path.
 """
 
 import contextlib
 import json
+import logging
 import os
 import ssl
+import time
 from dataclasses import dataclass
 
 from ..runtime import parking
@@ -14,6 +17,9 @@ from . import bearer, namespace
 from .files import File
 
 VARIABLE = "TENURE_ACCESS_FILE"
+_POLL_SECONDS = 0.05
+
+_log = logging.getLogger("tenure")
 
 
 @dataclass(frozen=True, repr=False)
@@ -48,17 +54,6 @@ class AccessFile:
         except (ssl.SSLError, TypeError, ValueError) as error:
             raise ValueError(f'the file in {VARIABLE}: "ca" must hold PEM certificates') from error
 
-    def default_namespace(self) -> str | None:
-        """The file's namespace. Raises ValueError if TENURE_NAMESPACE differs from it."""
-        if self.namespace is None or namespace.VARIABLE not in os.environ:
-            return self.namespace
-        if (other := namespace.from_environment()) != self.namespace:
-            raise ValueError(
-                f"{namespace.VARIABLE} is {other!r}, but {VARIABLE} has the "
-                f"namespace {self.namespace!r}: unset one of the variables"
-            )
-        return self.namespace
-
 
 def from_environment() -> AccessFile | None:
     """Reads the file, if the variable names one. Raises ValueError if it is invalid."""
@@ -66,6 +61,27 @@ def from_environment() -> AccessFile | None:
     if not path:
         return None
     return _read(File(os.path.abspath(path), VARIABLE))
+
+
+def wait(seconds: float) -> None:
+    """Blocks while the file is missing, because a sidecar may be about to write it."""
+    path = os.environ.get(VARIABLE)
+    if not path or not _is_missing(path):
+        return
+    _log.warning("the file in %s does not exist; waiting up to %g s for it", VARIABLE, seconds)
+    # A test's fake clock may stand still, so this counts the pauses.
+    for _ in range(round(seconds / _POLL_SECONDS)):
+        time.sleep(_POLL_SECONDS)
+        if not _is_missing(path):
+            return
+
+
+def _is_missing(path: str) -> bool:
+    try:
+        os.stat(path)
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)
+    return False
 
 
 def _read(file: File) -> AccessFile:
@@ -83,7 +99,9 @@ def _read(file: File) -> AccessFile:
         if not isinstance(fields.get(field), str | None):
             raise ValueError(f'{where}: "{field}" must be a string')
     name = fields.get("namespace")
-    if name is not None and not namespace.is_name(name, namespace.BYTES_MAX):
+    if name is not None and (
+        not namespace.is_name(name, namespace.BYTES_MAX) or namespace.UNEXPANDED.search(name)
+    ):
         raise ValueError(f'{where}: "namespace" is not a valid name')
     token = bearer.checked_token(fields.get("token") or "", f'{where}: "token"')
     return AccessFile(file, endpoints, fields.get("ca"), name, token)

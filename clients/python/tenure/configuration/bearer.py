@@ -26,9 +26,9 @@ def checked_token(text: str, where: str) -> str:
     return word[1]
 
 
-def is_bearer(text: str) -> bool:
-    """Tells a credential from the fencing token that `tenure run` puts into TENURE_TOKEN."""
-    return text.lstrip().startswith((_TOKEN_START, _JWT_START))
+def has_token(text: str) -> bool:
+    """Whether the text contains a token or a JWT."""
+    return _TOKEN_START in text or _JWT_START in text
 
 
 def is_cut_off(token: str, previous: str) -> bool:

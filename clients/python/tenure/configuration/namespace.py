@@ -5,8 +5,6 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from .mistakes import warn_once
-
 DEFAULT = "default"
 VARIABLE = "TENURE_NAMESPACE"
 BYTES_MAX = 64
@@ -18,7 +16,7 @@ _FORBIDDEN = re.compile(
     r"|[\x00-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ud800-\udfff]"
 )
 #: What remains of quotes, a comment, or a template that was not expanded.
-_SUSPICIOUS = re.compile(r"['\"`$#{}%\s\xab\xbb\u2018-\u201f]")
+UNEXPANDED = re.compile(r"['\"`$#{}%\xab\xbb\u2018-\u201f]")
 
 
 class DynamicNamespace:
@@ -35,10 +33,10 @@ class DynamicNamespace:
 def from_environment() -> str:
     """The value of TENURE_NAMESPACE, or `default` if it is unset."""
     value = checked_variable(VARIABLE, os.environ.get(VARIABLE, DEFAULT), BYTES_MAX)
-    if found := _SUSPICIOUS.search(value):
-        warn_once(
-            f"{VARIABLE} is <{value}>, and is used as it is, including {found[0]!r}. It shares no "
-            "lease with another spelling: remove any quotes, comment or unexpanded variable"
+    if UNEXPANDED.search(value):
+        raise ValueError(
+            f"{VARIABLE} is <{value}>, which has quotes, a comment or an unexpanded variable. "
+            "Nothing was done; give the bare name"
         )
     return value
 

@@ -26,7 +26,7 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
     """The given endpoints, or else those in TENURE_ENDPOINTS or `file`, or else the local one."""
     if not given:
         if file and not os.environ.get(VARIABLE):
-            return _endpoints_in(file)
+            return endpoints_in(file)
         try:
             return endpoints_of([os.environ.get(VARIABLE, f"127.0.0.1:{PORT_DEFAULT}")])
         except ValueError as error:
@@ -42,7 +42,8 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
     return found
 
 
-def _endpoints_in(file: AccessFile) -> list[str]:
+def endpoints_in(file: AccessFile) -> list[str]:
+    """The endpoints that the file lists."""
     try:
         return endpoints_of(file.endpoints)
     except ValueError as error:
@@ -80,7 +81,7 @@ def following_file(endpoints: list[str], token: str | None, file: AccessFile | N
         return endpoints
 
     def read_again() -> list[str]:
-        found = _endpoints_in(file.read_again())
+        found = endpoints_in(file.read_again())
         _reject_exposed_token(found, token)
         # New endpoints must neither drop TLS, nor use it without the cluster's CA.
         if not set(map(_has_tls, found)) <= set(map(_has_tls, endpoints)):

@@ -16,9 +16,10 @@ from .tickets import ResumingContext
 
 #: The variables that the `tenure` binary reads, too.
 CA, CERT, KEY = "TENURE_CA", "TENURE_CERT", "TENURE_KEY"
-#: Variables with the client's credential, or with its file. Under `tenure run`, TENURE_TOKEN is the
-#: grant's token, a number and no secret.
-TOKEN_FILE, CREDENTIAL, TOKEN = "TENURE_TOKEN_FILE", "TENURE_CREDENTIAL", "TENURE_TOKEN"
+#: Variables with the client's credential, or with its file.
+TOKEN_FILE, CREDENTIAL = "TENURE_TOKEN_FILE", "TENURE_CREDENTIAL"
+#: Under `tenure run`, this is the fencing token. It is never a credential.
+TOKEN = "TENURE_TOKEN"
 
 _log = logging.getLogger("tenure")
 
@@ -42,6 +43,13 @@ def default_context(file: AccessFile | None) -> ssl.SSLContext:
 def has_certificate(tls: ssl.SSLContext | None) -> bool:
     """Whether `context` has loaded a client certificate. `ssl` cannot tell for other contexts."""
     return isinstance(tls, _FileContext) and bool(tls.files[1])
+
+
+def reads(tls: ssl.SSLContext | None, variable: str) -> bool:
+    """Whether a session with this argument `tls` uses the file in the variable."""
+    if not isinstance(tls, _FileContext):
+        return tls is None
+    return any(isinstance(one, File) and one.setting == variable for one in tls.files)
 
 
 def _file(given: str | None, argument: str, variable: str) -> File | None:
@@ -178,9 +186,8 @@ def is_guarded(address: str) -> bool:
 
 
 def token(given: str | None = None) -> str | None:
-    """The bearer token, or None. The sources are, in order: the argument, TENURE_CREDENTIAL,
-    TENURE_TOKEN_FILE and TENURE_TOKEN. Raises ValueError for a malformed token, without quoting
-    it."""
+    """The bearer token, or None. The sources are, in order: the argument, TENURE_CREDENTIAL and
+    TENURE_TOKEN_FILE. Raises ValueError for a malformed token, without quoting it."""
     text, where = given, "the argument `token`"
     if text is None and os.environ.get(CREDENTIAL):
         text, where = os.environ[CREDENTIAL], CREDENTIAL
@@ -189,8 +196,6 @@ def token(given: str | None = None) -> str | None:
         found = FileToken(_read_token(file))
         found.file = file
         return found
-    if text is None and bearer.is_bearer(os.environ.get(TOKEN, "")):
-        text, where = os.environ[TOKEN], TOKEN
     return None if text is None else bearer.checked_token(text, where)
 
 
