@@ -44,7 +44,7 @@ type Client struct {
 
 // Connect returns a client once a member has responded. ctx limits only this call.
 func Connect(ctx context.Context, config Config) (*Client, error) {
-	c, err := Open(config)
+	c, err := openClient(config, false)
 	if err != nil {
 		return nil, err
 	}
@@ -59,16 +59,31 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 // Open returns a client without contacting the cluster, so that a service can start during an
 // outage. It fails only with [ErrInvalid]. Calls that wait for a lease also wait for the cluster.
 // Other calls retry until the request timeout.
-func Open(config Config) (*Client, error) {
+//
+// If the access file does not exist, Open waits for up to the request timeout, because a sidecar may
+// be about to write it.
+func Open(config Config) (*Client, error) { return openClient(config, true) }
+
+func openClient(config Config, awaitsFile bool) (*Client, error) {
 	if config.RequestTimeout != 0 && config.RequestTimeout < time.Millisecond {
 		return nil, invalid("bad_request", "RequestTimeout %v is below the minimum of 1ms", config.RequestTimeout)
 	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
+	if err := checkVariables(); err != nil {
+		return nil, err
+	}
+	timeout := min(cmp.Or(config.RequestTimeout, requestTimeoutDefault), waitMax)
+	if awaitsFile {
+		credentials.AwaitAccessFile(timeout, config.Logger)
+	}
 	access, err := credentials.LoadAccessFile(config.Logger)
 	if err != nil {
 		return nil, &Error{Kind: ErrInvalid, cause: err}
 	}
 	config.access = access
+	if err := config.checkAccessFile(); err != nil {
+		return nil, err
+	}
 	namespace, err := config.namespace()
 	if err != nil {
 		return nil, err
@@ -77,7 +92,6 @@ func Open(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.warnOfEnvironment(namespace)
 	cluster, err := config.cluster()
 	if err != nil {
 		return nil, &Error{Kind: ErrInvalid, cause: err}
@@ -88,7 +102,7 @@ func Open(config Config) (*Client, error) {
 		c.cluster.implicitNamespace = namespace
 	}
 	c.namespace, c.holder, c.isLazy = namespace, holder, true
-	c.timeout = min(cmp.Or(config.RequestTimeout, c.timeout), waitMax)
+	c.timeout = timeout
 	return c, nil
 }
 

@@ -23,9 +23,9 @@ import (
 
 // Config configures a client. The zero value uses the same environment as the tenure command.
 //
-// The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token that
-// nothing else sets. A client certificate replaces its token. A running client follows changes of
-// the endpoints, the CA and the token in that file.
+// The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token. These
+// fields override it, and a client certificate replaces its token. A variable that contradicts the
+// file is an error. A running client follows changes of the endpoints, the CA and the token in it.
 type Config struct {
 	// Endpoints are members of one cluster: HOST:PORT, or https://HOST:PORT for TLS. Behind a proxy,
 	// a path prefix may follow. The default is TENURE_ENDPOINTS, or else 127.0.0.1:7400.
@@ -36,9 +36,9 @@ type Config struct {
 	// Holder is the name that readers of a lease see. The default is the first of TENURE_HOLDER,
 	// the only name that the credential may use, and HOST:PID:RANDOM.
 	Holder string
-	// Credential is a bearer token. The default is the first of TENURE_CREDENTIAL, the file
-	// TENURE_TOKEN_FILE, and TENURE_TOKEN. Requests follow a change of the file within a second, and
-	// at once if the cluster refuses the old token.
+	// Credential is a bearer token. The default is TENURE_CREDENTIAL, or else the file in
+	// TENURE_TOKEN_FILE. Requests follow a change of the file within a second, and at once if the
+	// cluster refuses the old token.
 	Credential string
 	// CAFile, CertFile and KeyFile are paths of PEM files, which are read for each new connection.
 	// The defaults are TENURE_CA, TENURE_CERT and TENURE_KEY.
@@ -65,15 +65,17 @@ func (c Config) namespace() (string, error) {
 	namespace, err := nameOrVariable(c.Namespace, "TENURE_NAMESPACE", namespaceMax)
 	inFile := c.access.Namespace
 	switch {
-	case err != nil || c.Namespace != "" || inFile == "":
-		return cmp.Or(namespace, "default"), err
-	case !isName(inFile, namespaceMax):
+	case err != nil || c.Namespace != "":
+		return namespace, err
+	case unexpanded.MatchString(namespace):
+		return "", invalid("bad_name", "TENURE_NAMESPACE is <%s>, which has quotes, a comment or an unexpanded "+
+			"variable. Nothing was done: give the bare name", namespace)
+	case inFile != "" && (!isName(inFile, namespaceMax) || unexpanded.MatchString(inFile)):
 		return "", invalid("bad_name", `%s: "namespace" is not a valid name`, c.access)
-	case namespace != "" && namespace != inFile:
-		return "", invalid("bad_request", "TENURE_NAMESPACE is %q, but %s has the namespace %q: "+
-			"unset one of the variables", namespace, c.access, inFile)
+	case inFile != "" && namespace != inFile && applies("TENURE_NAMESPACE"):
+		return "", c.contradiction("TENURE_NAMESPACE", fmt.Sprintf("has the namespace %q, and not %q", inFile, namespace))
 	}
-	return inFile, nil
+	return cmp.Or(namespace, inFile, "default"), nil
 }
 
 func (c Config) holder() (string, error) { return nameOrVariable(c.Holder, "TENURE_HOLDER", holderMax) }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"tenure"
 	"tenure/internal/credentials"
@@ -32,7 +33,7 @@ func expectSafeError(t *testing.T, config tenure.Config, words ...string) {
 }
 
 func TestMissingFileIsNamedByItsSetting(t *testing.T) {
-	config := tenure.Config{Endpoints: []string{"https://127.0.0.1:1"}, CAFile: "s3cret"}
+	config := tenure.Config{Endpoints: []string{"https://127.0.0.1:1"}, CAFile: "s3cret", RequestTimeout: time.Millisecond}
 	expectSafeError(t, config, "Config.CAFile must be a file's path")
 	is(t, failure(tenure.Open(config)), fs.ErrNotExist)
 	config.CAFile = ""

@@ -13,21 +13,15 @@ import (
 	"tenure/internal/credentials"
 )
 
-// A warning comes once in a process, so all runs of the test share this log.
-var misspellings strings.Builder
-
-func TestOnlyAMisspelledNamespaceVariableIsReported(t *testing.T) {
-	config := tenure.Config{
-		Endpoints: []string{shared.members[0].Clients},
-		Logger:    slog.New(slog.NewTextHandler(&misspellings, nil)),
-	}
-	for name, isReported := range map[string]bool{
-		"TENURE_NAMSPACE": true, "TENURE_NS": true, "TENURE_TOKN": false, "VENTURE_NS": false,
-	} {
-		t.Setenv(name, "1")
-		open(t, config)
-		equal(t, strings.Contains(misspellings.String(), name), isReported)
-	}
+func TestConfigOverridesTheAccessFileAndTheVariables(t *testing.T) {
+	t.Setenv("TENURE_ACCESS_FILE", secretFile(t, `{"endpoints":["127.0.0.1:1"],"namespace":"a","token":"t"}`))
+	t.Setenv("TENURE_ENDPOINTS", "127.0.0.1:2")
+	t.Setenv("TENURE_NAMESPACE", "b")
+	t.Setenv("TENURE_CREDENTIAL", "other")
+	config := tenure.Config{Endpoints: []string{"127.0.0.1:3"}, Namespace: "c"}
+	expectSafeError(t, config, "TENURE_CREDENTIAL", "TENURE_ACCESS_FILE")
+	config.Credential = "own"
+	open(t, config)
 }
 
 func TestTokenFileIsFollowedFromAnotherDirectory(t *testing.T) {

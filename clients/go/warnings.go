@@ -5,18 +5,11 @@ package tenure
 import (
 	"fmt"
 	"log/slog"
-	"os"
-	"regexp"
-	"runtime"
-	"strings"
 	"sync"
 	"time"
 
 	"tenure/internal/credentials"
 )
-
-// unexpanded matches what is left of quotes, comments and substitutions.
-var unexpanded = regexp.MustCompile("['\"`$#{}%«»‹›‘-‟\\pZ]")
 
 // warned has the messages of warnOnce as keys.
 var warned sync.Map
@@ -26,24 +19,6 @@ func warnOnce(log *slog.Logger, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	if _, isKnown := warned.LoadOrStore(message, true); !isKnown {
 		log.Warn("tenure: " + message)
-	}
-}
-
-// warnOfEnvironment expects a namespace that has been validated.
-func (c Config) warnOfEnvironment(namespace string) {
-	isFromVariable := c.Namespace == "" && os.Getenv("TENURE_NAMESPACE") != ""
-	if isFromVariable && unexpanded.MatchString(namespace) {
-		warnOnce(c.Logger, "TENURE_NAMESPACE is <%s>, and is used as it is: "+
-			"check for kept quotes, a comment or a failed substitution", namespace)
-	}
-	for _, entry := range os.Environ() {
-		name, _, _ := strings.Cut(entry, "=")
-		if runtime.GOOS == "windows" { // It ignores the case of names.
-			name = strings.ToUpper(name)
-		}
-		if strings.HasPrefix(name, "TENURE_N") && name != "TENURE_NAMESPACE" {
-			warnOnce(c.Logger, "the variable %q is ignored: did you mean TENURE_NAMESPACE?", name)
-		}
 	}
 }
 

@@ -2,8 +2,17 @@ package credentials
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"time"
+)
+
+const (
+	accessVariable = "TENURE_ACCESS_FILE"
+	pollInterval   = 50 * time.Millisecond
 )
 
 // AccessFile is the content of the file in TENURE_ACCESS_FILE. The zero value means no file.
@@ -17,9 +26,25 @@ type AccessFile struct {
 	isRegular bool // whether the file can be read again
 }
 
+// AwaitAccessFile waits while the file that the variable names does not exist.
+func AwaitAccessFile(limit time.Duration, log *slog.Logger) {
+	file := fileInVariable(accessVariable)
+	isMissing := func() bool {
+		_, err := os.Stat(file.Path)
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if file.Path == "" || !isMissing() {
+		return
+	}
+	log.Warn(fmt.Sprintf("tenure: %s does not exist; waiting up to %v for it", file, limit))
+	for began := time.Now(); isMissing() && time.Since(began) < limit; {
+		time.Sleep(pollInterval)
+	}
+}
+
 // LoadAccessFile reads the file, if the variable names one.
 func LoadAccessFile(log *slog.Logger) (AccessFile, error) {
-	file := fileInVariable("TENURE_ACCESS_FILE")
+	file := fileInVariable(accessVariable)
 	if file.Path == "" {
 		return AccessFile{}, nil
 	}
@@ -51,6 +76,9 @@ func readAccessFile(file File, log *slog.Logger) (a AccessFile, err error) {
 	a.token, err = parseToken(a.Field("token"), a.token)
 	return a, err
 }
+
+// HasCA reports whether the file has a CA.
+func (a AccessFile) HasCA() bool { return a.ca != "" }
 
 // Field names a field of the file in messages.
 func (a AccessFile) Field(name string) string { return fmt.Sprintf("%q of %s", name, a) }

@@ -48,9 +48,6 @@ func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 		t.first, err = parseToken("TENURE_CREDENTIAL", text)
 	} else if file := fileInVariable("TENURE_TOKEN_FILE"); file.Path != "" {
 		return followFile(file, log)
-	} else if text := os.Getenv("TENURE_TOKEN"); isBearerToken(text) {
-		// The form matters, because `tenure run` puts the fencing token in this variable.
-		t.first, err = parseToken("TENURE_TOKEN", text)
 	}
 	return t, err
 }
@@ -127,8 +124,8 @@ func isCutOff(token, previous string) bool {
 	return len(token) < min(len(previous), tokenLength)
 }
 
-// isBearerToken tells a token or a JWT from a fencing token.
-func isBearerToken(text string) bool {
+// HasToken reports whether the text contains a token or a JWT.
+func HasToken(text string) bool {
 	return strings.Contains(text, tokenPrefix) || strings.Contains(text, jwtPrefix)
 }
 
