@@ -38,11 +38,14 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
 }
 
 /**
- * Returns a client at once, even if the cluster is down. Its waiting calls wait for the cluster,
+ * Returns a client even if the cluster is down. Its waiting calls wait for the cluster,
  * and its other calls retry until the request timeout.
+ *
+ * If the access file does not exist, this call blocks for up to the request timeout, because a
+ * sidecar may be about to write it.
  */
 export function open(options: ConnectOptions = {}): Client {
-  return new Client(new Session(configure(options, process.env)));
+  return new Client(new Session(configure(options, process.env, { awaitsFile: true })));
 }
 
 /**

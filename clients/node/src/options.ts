@@ -71,8 +71,9 @@ export interface TlsFiles {
 /**
  * Without options, the client uses the same environment as the `tenure` command.
  *
- * The file in `TENURE_ACCESS_FILE` supplies the endpoints, the CA, the namespace and the token that
- * nothing else sets. A client certificate replaces its token, unless it is in `secureContext`.
+ * The file in `TENURE_ACCESS_FILE` supplies the endpoints, the CA, the namespace and the token.
+ * Options override it, and `certFile` replaces its token. A variable that contradicts the file is a
+ * `UsageError`.
  */
 export interface ConnectOptions extends TlsFiles {
   /**
@@ -87,7 +88,7 @@ export interface ConnectOptions extends TlsFiles {
    * or else `HOST:PID:RANDOM`.
    */
   holder?: string;
-  /** A bearer token. Default: the first of `TENURE_CREDENTIAL`, `TENURE_TOKEN_FILE`, `TENURE_TOKEN`. */
+  /** A bearer token. Default: `TENURE_CREDENTIAL`, or else the file in `TENURE_TOKEN_FILE`. */
   credential?: string;
   /** Replaces `caFile`, `certFile` and `keyFile`. */
   secureContext?: SecureContext;

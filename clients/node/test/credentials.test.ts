@@ -40,12 +40,25 @@ describe("credentials", { timeout: PATIENCE }, () => {
   it("an unreadable file is named by its setting", () => {
     for (const variable of ["TENURE_ACCESS_FILE", "TENURE_TOKEN_FILE", "TENURE_CA"]) {
       process.env = { [variable]: "s3cret" };
-      assertRejected({ endpoints }, new RegExp(`${variable}.* a file's path: no such file`));
+      const message = new RegExp(`${variable}.* a file's path: no such file`);
+      assertRejected({ endpoints, requestTimeoutMs: 1 }, message);
     }
     for (const option of ["caFile", "certFile", "keyFile"]) {
       for (const path of ["s3cret", "s3cret\0", "s3cret".repeat(1000), servers.folder])
         assertRejected({ ...operator, [option]: path }, new RegExp(`${option}.* a file's path`));
     }
+  });
+
+  it("options override the access file and the variables", async () => {
+    process.env = {
+      TENURE_ACCESS_FILE: write('{"endpoints": ["127.0.0.1:1"], "namespace": "a", "token": "t"}'),
+      TENURE_ENDPOINTS: "127.0.0.1:2",
+      TENURE_NAMESPACE: "b",
+      TENURE_CREDENTIAL: "other",
+    };
+    const options = { endpoints: "127.0.0.1:3", namespace: "c" };
+    assertRejected(options, /TENURE_CREDENTIAL contradicts/);
+    await open({ ...options, credential: "own" }).close();
   });
 
   it("a text file must be UTF-8", () => {

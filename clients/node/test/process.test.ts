@@ -94,18 +94,6 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
     assert.equal(onWorker.mock.callCount(), 0);
   });
 
-  it("only a variable that may be meant for the namespace is reported", async (context) => {
-    const { mock } = context.mock.method(process, "emitWarning", () => {});
-    const misspelled = ["TENURE_NAMSPACE", "TENURE_NS", "TENURE_NAMESPACES"];
-    const names = [...misspelled, "TENURE_PORT", "VENTURE_NAME"];
-    for (const name of names) process.env[name] = "1";
-    context.after(() => names.forEach((name) => delete process.env[name]));
-    await open({ endpoints: shared.members[0].clients }).close();
-    const warnings = mock.calls.map((call) => String(call.arguments[0])).join();
-    const reported = names.filter((name) => warnings.includes(name));
-    assert.deepEqual(reported, misspelled);
-  });
-
   it("a failover uses the address that a name had at the start", async (context) => {
     const first = await fakeMember(context, (_, response) => response.destroy());
     const second = await fakeMember(context, (_, response) => response.end("{}"));

@@ -1,12 +1,15 @@
 // The file in TENURE_ACCESS_FILE: endpoints, a CA, a namespace and a token, as one JSON object.
-// Every other setting overrides it. No error quotes the file's path or its content.
+// Options override it, and variables.ts refuses the variables that contradict it. No error quotes
+// the file's path or its content.
 
+import { statSync } from "node:fs";
 import { usageError } from "../errors.js";
 import { messageOf } from "../runtime/thrown.js";
 import { type Field, checkCertificate, parseToken, secretText } from "./credentials.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
 
 const SETTING = "TENURE_ACCESS_FILE";
+const POLL_MS = 50;
 
 /** The endpoints, the namespace and the CA are parsed where they are used. */
 interface Content {
@@ -22,6 +25,25 @@ export interface AccessFile extends Pick<Content, "namespace"> {
   endpoints: Field;
   ca?: Field;
   token: Field;
+}
+
+/** Blocks the event loop while the file is missing, because a sidecar may be about to write it. */
+export function waitForAccessFile(path: string | undefined, limitMs: number): void {
+  if (!path || !isMissing(path)) return;
+  // A process warning would appear only after the wait.
+  console.error(`tenure: the file in ${SETTING} does not exist; waiting up to ${limitMs} ms`);
+  const cell = new Int32Array(new SharedArrayBuffer(4));
+  // A test's fake clock may stand still, so this counts the pauses.
+  for (let left = limitMs; left > 0 && isMissing(path); left -= POLL_MS)
+    Atomics.wait(cell, 0, 0, Math.min(left, POLL_MS));
+}
+
+function isMissing(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false; // The read reports the cause.
+  }
 }
 
 /** Reads the file, if the variable names one. */

@@ -2,7 +2,7 @@ import { usageError } from "../errors.js";
 import type { ConnectOptions, TlsFiles } from "../options.js";
 import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "../runtime/limits.js";
 import { messageOf } from "../runtime/thrown.js";
-import { type AccessFile, loadAccessFile } from "./access-file.js";
+import { type AccessFile, loadAccessFile, waitForAccessFile } from "./access-file.js";
 import { checkKeys, checkRange, parseName } from "./arguments.js";
 import {
   type TlsSource,
@@ -13,8 +13,8 @@ import {
 } from "./credentials.js";
 import { type Endpoint, followEndpoints, parseEndpoints, rejectExposed } from "./endpoints.js";
 import type { FileSetting } from "./files.js";
-import { warnIfUnprocessed, warnOfMisspellings } from "./misspellings.js";
 import { Refreshed } from "./refreshed.js";
+import { UNPROCESSED, checkBeside, checkNamespace, checkVariables } from "./variables.js";
 
 /** The checked configuration of a client. */
 export interface Settings {
@@ -60,17 +60,21 @@ const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
 const BAD_NAME =
   /^\s|\s$|(^|\/)\.\.?(\/|$)|[\p{Cc}\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufffd]/u;
 
-export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Settings {
+export function configure(
+  options: ConnectOptions,
+  env: NodeJS.ProcessEnv,
+  { awaitsFile = false } = {},
+): Settings {
   checkKeys(options, CONNECT_OPTIONS);
-  warnOfMisspellings(env);
+  const { requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT } = options;
+  checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
+  checkVariables(env);
+  if (awaitsFile) waitForAccessFile(env.TENURE_ACCESS_FILE, requestTimeoutMs);
   const access = loadAccessFile(env.TENURE_ACCESS_FILE);
   const {
     namespace = defaultNamespace(env, access),
     holder = nameIn(env, "TENURE_HOLDER", NAME_MAX),
-    requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
   } = options;
-  checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
-  if (options.namespace === undefined && env.TENURE_NAMESPACE) warnIfUnprocessed(namespace);
   return {
     namespace: parseName("namespace", namespace),
     holder: holder === undefined ? undefined : parseName("holder", holder),
@@ -83,16 +87,12 @@ export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Sett
 
 function defaultNamespace(env: NodeJS.ProcessEnv, access?: AccessFile): string {
   const variable = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX);
-  if (access?.namespace === undefined) return variable ?? "default";
-  const { namespace } = access;
-  if (!isName(namespace, NAMESPACE_MAX)) {
+  const inFile = access?.namespace;
+  if (inFile !== undefined && (!isName(inFile, NAMESPACE_MAX) || UNPROCESSED.test(inFile))) {
     throw usageError('"namespace" in TENURE_ACCESS_FILE is not a valid name', "bad_name");
   }
-  if (variable === undefined || variable === namespace) return namespace;
-  throw usageError(
-    `TENURE_NAMESPACE is "${variable}", but TENURE_ACCESS_FILE has the namespace "${namespace}": ` +
-      "unset one of the variables",
-  );
+  if (variable !== undefined) checkNamespace(variable, env, inFile);
+  return variable ?? inFile ?? "default";
 }
 
 function isName(value: string, sizeMax: number): boolean {
@@ -121,6 +121,7 @@ function configureMembers(
   access?: AccessFile,
 ): MemberSource {
   try {
+    if (access) checkBeside(access, options, env);
     const list = options.endpoints ?? (env.TENURE_ENDPOINTS || undefined);
     const field = list === undefined ? access?.endpoints : undefined;
     const source = options.endpoints == null ? "TENURE_ENDPOINTS" : "the option endpoints";

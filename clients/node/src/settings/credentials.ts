@@ -9,8 +9,6 @@ import { Refreshed } from "./refreshed.js";
 
 /** One word of visible ASCII, which is safe in a header. Unlike `\s`, this excludes U+FEFF. */
 const TOKEN = /^\p{White_Space}*([!-~]+)\p{White_Space}*$/u;
-/** A Tenure token or a JWT. */
-const BEARER_TOKEN = /tenure-token-|\beyJ[\w-]*\.[\w-]+\.[\w-]/;
 /** The shortest signature of a JWT has 64 bytes, or 86 characters. */
 const COMPLETE_TOKEN = /^(tenure-token-\w{16}-\w{64}-\w{8}|eyJ[\w-]*\.[\w-]+\.[\w-]{86,})$/;
 
@@ -32,14 +30,10 @@ export function loadToken(
   given: string | undefined,
   env: NodeJS.ProcessEnv,
 ): TokenSource | undefined {
-  const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE, TENURE_TOKEN } = env;
+  const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE } = env;
   if (given !== undefined) return fixedToken("the option credential", given);
   if (TENURE_CREDENTIAL) return fixedToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
-  if (TENURE_TOKEN_FILE) return reloadingToken(TENURE_TOKEN_FILE);
-  // The form matters, because `tenure run` puts the fencing token in this variable.
-  return TENURE_TOKEN && BEARER_TOKEN.test(TENURE_TOKEN)
-    ? fixedToken("TENURE_TOKEN", TENURE_TOKEN)
-    : undefined;
+  return TENURE_TOKEN_FILE ? reloadingToken(TENURE_TOKEN_FILE) : undefined;
 }
 
 function fixedToken(source: string, text: string): TokenSource {
