@@ -40,19 +40,47 @@ def test_service_starts_without_the_cluster(stack: contextlib.ExitStack, boot: s
     shop.wait_for("kind = 'tick'")
 
 
+def worker_command(boot: str) -> list[str]:
+    """A program that has none of the optional libraries."""
+    core = r"classes|tenure-|commons-logging|spring-(core|jcl|aop|beans|context|expression)-\d"
+    core += r"|jspecify|spring-boot(-autoconfigure)?-\d"
+    jars = ":".join(str(jar) for jar in class_path(boot) if re.match(core, jar.name))
+    return ["java", "-cp", jars, "example.worker.Worker"]
+
+
+@pytest.mark.parametrize(
+    ("variables", "cause"),
+    [
+        ({"TENURE_ENDPOINTS": "127.0.0.1:2"}, "TENURE_ENDPOINTS contradicts"),
+        ({"TENURE_CERT": "a.crt", "TENURE_KEY": "a.key"}, "TENURE_CERT contradicts"),
+        ({"TENURE_TOKEN": "tenure-token-s3cret"}, "TENURE_CREDENTIAL"),
+    ],
+    ids=["endpoints", "certificate", "token"],
+)
+def test_variables_do_not_count_as_properties(
+    stack: contextlib.ExitStack, variables: dict[str, str], cause: str
+) -> None:
+    """Spring binds variables too, but only a real property may override an access file."""
+    worker = Replica(stack, "worker")
+    file = worker.folder / "access.json"
+    file.touch(0o600)
+    file.write_text('{"endpoints": ["127.0.0.1:1"], "token": "t"}')
+    worker.spawn([*worker_command(BOOTS[0]), f"--tenure.access-file={file}"], variables)
+    rig.until("the start to fail", lambda: not worker.is_running)
+    output = worker.log.read_text()
+    assert cause in output and "s3cret" not in output, output
+
+
 @pytest.mark.parametrize("boot", BOOTS)
 def test_lazy_worker_leads_without_optional_libraries(
     stack: contextlib.ExitStack, boot: str
 ) -> None:
     shop = Shop(stack, boot)
-    core = r"classes|tenure-|commons-logging|spring-(core|jcl|aop|beans|context|expression)-\d"
-    core += r"|jspecify|spring-boot(-autoconfigure)?-\d"
-    jars = ":".join(str(jar) for jar in class_path(boot) if re.match(core, jar.name))
     worker = Replica(stack, "worker")
     worker.spawn(
-        ["java", "-cp", jars, "example.worker.Worker", "--spring.main.lazy-initialization=true"],
+        [*worker_command(boot), "--spring.main.lazy-initialization=true"],
         # As under `tenure run`: Spring must not turn this fencing token into the credential.
-        {"TENURE_ACCESS_FILE": str(shop.access_file), "TENURE_TOKEN": "7", "TENURE_NAME": "outer"},
+        {"TENURE_ACCESS_FILE": str(shop.access_file), "TENURE_TOKEN": "7", "TENURE_LEASE": "outer"},
     )
     worker.wait_until(lambda _: shop.lease("worker").get("held"))
     assert_held_for_a_ttl(shop, {"worker": shop.lease("worker")["held"]["token"]})

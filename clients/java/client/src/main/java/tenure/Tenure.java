@@ -474,8 +474,16 @@ public final class Tenure implements AutoCloseable {
       return this;
     }
 
-    /** Opens a client, which connects in the background. */
+    /**
+     * Opens a client, which connects in the background. If the access file does not exist, this
+     * waits for up to the request timeout, because a sidecar may be about to write it.
+     */
     public Tenure open() {
+      return open(requestTimeout);
+    }
+
+    private Tenure open(long accessFileWaitMs) {
+      options.accessFileWaitMs = accessFileWaitMs;
       Redirect redirect = hasOwnEnvironment ? null : Redirect.current();
       Settings settings =
           Settings.load(redirect == null ? options : redirect.apply(options), Log::warn);
@@ -485,7 +493,7 @@ public final class Tenure implements AutoCloseable {
 
     /** Opens a client, waits for its connection, and fails if no member responds. */
     public Tenure connect() throws InterruptedException {
-      Tenure tenure = open();
+      Tenure tenure = open(0);
       try {
         Outcomes.get(tenure.session.firstConnection());
         return tenure;

@@ -12,6 +12,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
 import org.springframework.util.Assert;
 import org.springframework.util.StringUtils;
 import tenure.Tenure;
+import tenure.internal.config.NameRules;
 import tenure.internal.config.SettingFile;
 
 /**
@@ -85,15 +86,18 @@ public record TenureProperties(
     apply(ca, "TENURE_CA", path -> builder.ca(path("ca", path)));
     apply(token, "TENURE_TOKEN", builder::token);
     apply(tokenFile, "TENURE_TOKEN_FILE", path -> builder.tokenFile(path("token-file", path)));
-    Assert.isTrue(
-        namespace == null || !namespace.contains("${"),
-        "tenure.namespace has an unresolved placeholder: " + namespace);
-    apply(namespace, "TENURE_NAMESPACE", builder::namespace);
+    apply(
+        namespace,
+        "TENURE_NAMESPACE",
+        name -> builder.namespace(NameRules.namespace(name, "tenure.namespace")));
     String certPath = Objects.requireNonNullElse(cert, "");
     String keyPath = Objects.requireNonNullElse(key, "");
     Assert.isTrue(
         certPath.isEmpty() == keyPath.isEmpty(), "set both tenure.cert and tenure.key, or neither");
-    if (!certPath.isEmpty()) {
+    boolean areVariables =
+        certPath.equals(System.getenv("TENURE_CERT"))
+            && keyPath.equals(System.getenv("TENURE_KEY"));
+    if (!certPath.isEmpty() && !areVariables) {
       builder.certificate(path("cert", certPath), path("key", keyPath));
     }
   }
@@ -111,7 +115,7 @@ public record TenureProperties(
 
   /**
    * Spring also binds the variables. They are left to the client, which has its own rules for them:
-   * under {@code tenure run}, TENURE_TOKEN is a fencing token and no credential.
+   * they may not contradict an access file, and TENURE_TOKEN is only a fencing token.
    *
    * <p>An empty value counts as unset, because <code>${VARIABLE:}</code> gives one.
    */

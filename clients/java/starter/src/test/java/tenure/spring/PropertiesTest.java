@@ -48,7 +48,7 @@ class PropertiesTest {
   })
   void missingFileFailsTheStartWithoutItsPath(String property, String setting) {
     application()
-        .withPropertyValues(property)
+        .withPropertyValues(property, "tenure.request-timeout=200ms")
         .run(context ->
             assertThat(context)
                 .getFailure()
@@ -108,6 +108,7 @@ class PropertiesTest {
     "tenure.prefix, ../",
     "tenure.prefix, ${unset}/",
     "tenure.namespace, ${unset}",
+    "tenure.namespace, \"prod\"",
     "tenure.namespace, ${UNSET_VARIABLE:}",
     "tenure.registry.outage-timeout, 5",
     "tenure.registry.timeout, 5s",

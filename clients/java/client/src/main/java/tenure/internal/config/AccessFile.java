@@ -1,8 +1,11 @@
 package tenure.internal.config;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import tenure.internal.json.Json;
 import tenure.internal.json.JsonException;
@@ -16,6 +19,24 @@ record AccessFile(
     @Nullable String namespace,
     String token) {
 
+  private static final long POLL_MS = 50;
+
+  /** Blocks while the file is missing, because a sidecar may be about to write it. */
+  static void await(String setting, String path, long limitMs, Consumer<String> warn) {
+    Path file = SettingFile.parsePath(setting, path);
+    if (limitMs == 0 || !Files.notExists(file)) {
+      return;
+    }
+    warn.accept("the file in " + setting + " does not exist; waiting up to " + limitMs + " ms");
+    try {
+      for (long left = limitMs; left > 0 && Files.notExists(file); left -= POLL_MS) {
+        Thread.sleep(Math.min(left, POLL_MS));
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt(); // The read then reports the missing file.
+    }
+  }
+
   static AccessFile read(SettingFile source) {
     String text = source.readSecret();
     try {
@@ -23,7 +44,7 @@ record AccessFile(
       String ca = fields.optionalString("ca");
       String namespace = fields.optionalString("namespace");
       if (namespace != null) {
-        namespace = NameRules.checked(namespace, NameRules.NAMESPACE_BYTES_MAX, "namespace");
+        namespace = NameRules.namespace(namespace, "namespace");
       }
       return new AccessFile(
           source,

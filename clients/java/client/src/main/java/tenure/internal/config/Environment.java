@@ -1,5 +1,6 @@
 package tenure.internal.config;
 
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -7,11 +8,16 @@ import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Reads the variables, and warns of probable mistakes in them. */
+/**
+ * Reads the variables, and refuses those with which a program would use other leases or credentials
+ * than intended.
+ *
+ * <p>An access file is complete, so no variable may contradict it. A flag of {@code tenure run}
+ * may, and the run lists the variables of such flags in TENURE_OVERRIDES, as NAME=VALUE lines.
+ */
 final class Environment {
-  /** What remains of quotes, a comment, or a template that was not expanded. */
-  private static final Pattern SUSPICIOUS =
-      Pattern.compile("['\"`$#{}%\\p{Z}\\xab\\xbb\\x{2018}-\\x{201f}]");
+  /** Kubernetes sets such variables for each service, as for one named tenure-nightly. */
+  private static final Pattern SERVICE_LINK = Pattern.compile("_SERVICE_HOST$|_PORT(_|$)");
 
   private final Map<String, String> variables;
   private final Consumer<String> logger;
@@ -62,17 +68,13 @@ final class Environment {
     if (value == null) {
       return inFile;
     }
-    if (inFile != null && !inFile.equals(value)) {
-      throw new IllegalArgumentException(
-          "TENURE_NAMESPACE is '%s', but %s has the namespace '%s': unset one of them"
-              .formatted(value, file, inFile));
-    }
-    if (SUSPICIOUS.matcher(value).find()) {
-      warn(
-          "TENURE_NAMESPACE is <"
-              + value
-              + ">, and is used as it is. It shares no lease with another spelling: remove any"
-              + " quotes, comment or unexpanded variable");
+    NameRules.namespace(value, "TENURE_NAMESPACE");
+    if (file != null
+        && inFile != null
+        && !inFile.equals(value)
+        && applies("TENURE_NAMESPACE", file)) {
+      String fact = "has the namespace '%s', and not '%s'".formatted(inFile, value);
+      throw contradiction("TENURE_NAMESPACE", file, fact);
     }
     return value;
   }
@@ -86,12 +88,61 @@ final class Environment {
     return has(variable) ? NameRules.checked(get(variable), bytesMax, variable) : null;
   }
 
-  /** Shows no value, because that may be a secret. */
-  void warnOfMisspelledNamespace() {
+  /** Refuses a misspelled TENURE_NAMESPACE, and a secret in TENURE_TOKEN. Shows no value. */
+  void check() {
     for (String variable : variables.keySet()) {
-      if (variable.startsWith("TENURE_N") && !variable.equals("TENURE_NAMESPACE")) {
-        warn("the variable " + variable + " is ignored: if you mean TENURE_NAMESPACE, rename it");
+      boolean isUnknown = variable.startsWith("TENURE_N") && !variable.equals("TENURE_NAMESPACE");
+      if (isUnknown && !SERVICE_LINK.matcher(variable).find()) {
+        throw new IllegalArgumentException(
+            "the variable "
+                + variable
+                + " is unknown, and may be meant for TENURE_NAMESPACE. Nothing was done; rename it,"
+                + " or unset it");
       }
     }
+    // Scripts pass this variable to the resources that they fence.
+    if (Tokens.hasToken(get("TENURE_TOKEN"))) {
+      throw new IllegalArgumentException(
+          "TENURE_TOKEN holds a bearer token, but is only for the fencing token. Nothing was done;"
+              + " rename the variable to TENURE_CREDENTIAL");
+    }
+  }
+
+  /** Refuses a variable that contradicts the file, unless an option overrides both. */
+  void checkBeside(AccessFile file, Options options) {
+    String endpoints = "TENURE_ENDPOINTS";
+    if (options.endpoints == null
+        && applies(endpoints, file)
+        && !file.endpoints().containsAll(Endpoint.parseAll(List.of(get(endpoints)), endpoints))) {
+      throw contradiction(endpoints, file, "lists other endpoints");
+    }
+    if (options.ca == null && !file.cas().isEmpty() && applies("TENURE_CA", file)) {
+      throw contradiction("TENURE_CA", file, "has its own CA");
+    }
+    if (options.token != null || options.tokenFile != null) {
+      return;
+    }
+    for (String variable : List.of("TENURE_CREDENTIAL", "TENURE_TOKEN_FILE", "TENURE_CERT")) {
+      boolean isOverridden = variable.equals("TENURE_CERT") && options.cert != null;
+      if (!isOverridden && applies(variable, file)) {
+        throw contradiction(variable, file, "has its own credential");
+      }
+    }
+  }
+
+  /** Whether the variable is set, and {@code tenure run} has not set it beside this file. */
+  private boolean applies(String variable, AccessFile file) {
+    List<String> lines = get("TENURE_OVERRIDES").lines().toList();
+    boolean isFromFlag =
+        lines.contains("TENURE_ACCESS_FILE=" + file.source().path())
+            && lines.contains(variable + "=" + get(variable));
+    return !get(variable).isEmpty() && !isFromFlag;
+  }
+
+  private static IllegalArgumentException contradiction(
+      String variable, AccessFile file, String fact) {
+    return new IllegalArgumentException(
+        "%s contradicts %s, which %s. Nothing was done; unset one of them"
+            .formatted(variable, file, fact));
   }
 }

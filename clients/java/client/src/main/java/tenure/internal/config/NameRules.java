@@ -3,13 +3,29 @@ package tenure.internal.config;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.text.Normalizer;
+import java.util.regex.Pattern;
 
 /** The cluster's rules for the names of leases, namespaces and holders. */
 public final class NameRules {
   static final int NAMESPACE_BYTES_MAX = 64;
   static final int HOLDER_BYTES_MAX = 256;
 
+  /** What remains of quotes, a comment, or a template that was not expanded. */
+  private static final Pattern UNEXPANDED =
+      Pattern.compile("['\"`$#{}%\\xab\\xbb\\x{2018}-\\x{201f}]");
+
   private NameRules() {}
+
+  /** Returns a composed namespace, unless a shell or a template has left its syntax there. */
+  public static String namespace(String value, String setting) {
+    String name = checked(value, NAMESPACE_BYTES_MAX, setting);
+    if (UNEXPANDED.matcher(name).find()) {
+      throw new IllegalArgumentException(
+          "%s is <%s>, which has quotes, a comment or an unexpanded variable. Nothing was done; give the bare name"
+              .formatted(setting, name));
+    }
+    return name;
+  }
 
   /** Returns whether the cluster accepts a name, which must be in composed form. */
   public static boolean isValid(String name, int bytesMax) {

@@ -33,6 +33,9 @@ public final class Options {
   /** The holder's name. */
   public @Nullable String holder;
 
+  /** How long to wait for a missing access file, in milliseconds. */
+  public long accessFileWaitMs;
+
   /** The environment variables. */
   public Map<String, String> environment = System.getenv();
 }

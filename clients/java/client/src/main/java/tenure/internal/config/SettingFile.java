@@ -47,6 +47,11 @@ public final class SettingFile {
     }
   }
 
+  /** Returns the path, which no message may show. */
+  Path path() {
+    return file;
+  }
+
   boolean isPipe() {
     return piped != null;
   }

@@ -16,7 +16,7 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A client's configuration: options first, then variables, then the access file. The endpoints,
+ * A client's configuration: options first, then the variables and the access file. The endpoints,
  * certificates and token each follow their files separately, so one hung file delays no other.
  */
 public final class Settings {
@@ -33,10 +33,11 @@ public final class Settings {
 
   private Settings(Options options, Environment environment) {
     this.environment = environment;
-    SettingFile source =
-        environment.file(options.accessFile, "the option accessFile", "TENURE_ACCESS_FILE");
+    AccessFile file = readAccessFile(options, environment);
+    if (file != null) {
+      environment.checkBeside(file, options);
+    }
     SettingFile cert = environment.file(options.cert, "the option certificate", "TENURE_CERT");
-    AccessFile file = source == null ? null : AccessFile.read(source);
     namespace = environment.namespace(options.namespace, file);
     holder = environment.holder(options.holder);
     token = chooseToken(options, cert == null ? file : null);
@@ -48,8 +49,20 @@ public final class Settings {
   /** Reads the files. A mistake causes an IllegalArgumentException that quotes no secret. */
   public static Settings load(Options options, Consumer<String> warn) {
     Environment environment = new Environment(options.environment, warn);
-    environment.warnOfMisspelledNamespace();
+    environment.check();
     return new Settings(options, environment);
+  }
+
+  private static @Nullable AccessFile readAccessFile(Options options, Environment environment) {
+    String variable = "TENURE_ACCESS_FILE";
+    String given = options.accessFile;
+    if (given == null && environment.get(variable).isEmpty()) {
+      return null;
+    }
+    String setting = given == null ? variable : "the option accessFile";
+    String path = given == null ? environment.get(variable) : given;
+    AccessFile.await(setting, path, options.accessFileWaitMs, environment::warn);
+    return AccessFile.read(new SettingFile(setting, path, environment::warn));
   }
 
   /** Returns {@code HOST:PID:RANDOM}, which tells an operator where a holder runs. May block. */
@@ -135,10 +148,6 @@ public final class Settings {
     }
     if (source != null) {
       return follow("token", readToken(source, ""), previous -> readToken(source, previous));
-    }
-    // Under `tenure run`, this variable holds a fencing token.
-    if (Tokens.hasToken(environment.get("TENURE_TOKEN"))) {
-      return fixedToken(environment.get("TENURE_TOKEN"), "TENURE_TOKEN");
     }
     if (file != null && file.source().isPipe()) {
       return fixedToken(file.token(), "the token in " + file);

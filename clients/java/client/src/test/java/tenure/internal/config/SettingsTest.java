@@ -53,12 +53,12 @@ class SettingsTest {
   @Test
   void tokenNeedsTlsOrLoopback() {
     Access local =
-        load(Map.of("TENURE_ENDPOINTS", "localhost,127.0.0.2,[::1]", "TENURE_TOKEN", TOKEN))
+        load(Map.of("TENURE_ENDPOINTS", "localhost,127.0.0.2,[::1]", "TENURE_CREDENTIAL", TOKEN))
             .access();
     assertEquals(TOKEN, local.token());
     assertFalse(local.toString().contains(TOKEN));
     for (String host : List.of("192.0.2.1", "127.0.0.1.invalid", "localhost,[2001:db8::1]")) {
-      assertRefused("requires TLS", Map.of("TENURE_ENDPOINTS", host, "TENURE_TOKEN", TOKEN));
+      assertRefused("requires TLS", Map.of("TENURE_ENDPOINTS", host, "TENURE_CREDENTIAL", TOKEN));
     }
   }
 
@@ -69,10 +69,18 @@ class SettingsTest {
   }
 
   @Test
-  void onlyAMisspelledNamespaceVariableWarns() {
-    load(Map.of("TENURE_NAMSPACE", "a", "TENURE_NAMESPACE", "b", "TENURE_TOKENFILE", "c"));
-    assertEquals(1, warnings.size());
-    assertTrue(warnings.getFirst().contains("TENURE_NAMSPACE"));
+  void optionsOverrideTheAccessFileAndTheVariables() throws Exception {
+    Path file = Files.createTempFile(folder, "access", "");
+    Files.writeString(file, "{\"endpoints\": [\"a\"], \"namespace\": \"a\", \"token\": \"t\"}");
+    Options options = new Options();
+    options.accessFile = file.toString();
+    options.environment =
+        Map.of("TENURE_ENDPOINTS", "b", "TENURE_NAMESPACE", "b", "TENURE_CREDENTIAL", "other");
+    options.endpoints = List.of("localhost");
+    options.namespace = "c";
+    assertThrows(IllegalArgumentException.class, () -> Settings.load(options, warnings::add));
+    options.token = "own";
+    assertEquals("own", Settings.load(options, warnings::add).access().token());
   }
 
   @Test
