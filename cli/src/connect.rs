@@ -23,6 +23,7 @@ use crate::credentials::CredentialArgs;
 use crate::exit::{Failure, escaped};
 use crate::output::{JsonFlag, say};
 use crate::parse::{self, Endpoints};
+use crate::usage::is_given;
 
 /// The address of `tenure serve --dev`.
 pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
@@ -33,6 +34,8 @@ const UNKNOWN_REMEDY: &str = ". Retry it, or check with `tenure get`";
 const PATIENCE_DEFAULT: &str = "5s";
 /// The download of a report fails if the member sends nothing for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause between attempts to reach a server that is starting.
+const START_POLL: Duration = Duration::from_millis(100);
 /// The size limit of a report, far above that of a cluster with 64 members.
 const REPORT_BYTES_MAX: usize = 1024 * 1024;
 
@@ -50,13 +53,13 @@ pub(crate) struct NamespaceArgs {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ClusterArgs {
     /// Comma-separated member addresses, tried in order: HOST:PORT, or https://HOST:PORT for TLS.
-    /// Behind a proxy, a path prefix may follow. A file in TENURE_ACCESS_FILE supplies the default
-    /// endpoints, CA, namespace and token.
+    /// Behind a proxy, a path prefix may follow. A file in TENURE_ACCESS_FILE supplies the
+    /// endpoints, CA, namespace and token. Flags override that file, but variables must agree with it.
     #[arg(long, env = "TENURE_ENDPOINTS", default_value = access_file::endpoints(), value_parser = parse::endpoints())]
     endpoints: Endpoints,
-    /// How long to retry if the cluster does not respond. This does not limit the wait for a held
-    /// lease: `run`, `acquire` and `wait` have --timeout for that. By default, a job of `run`
-    /// waits for the cluster as long as for its lease; --repeat never gives up.
+    /// How long to retry if the cluster does not respond, or the access file is missing. This does
+    /// not limit the wait for a held lease: `run`, `acquire` and `wait` have --timeout for that. By
+    /// default, a job of `run` waits for the cluster as long as for its lease; --repeat never gives up.
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]
@@ -82,6 +85,18 @@ impl Deref for NamespaceArgs {
 
     fn deref(&self) -> &ClusterArgs {
         &self.cluster
+    }
+}
+
+impl NamespaceArgs {
+    /// For a command that takes leases. Other commands accept any `--namespace`, so that an operator
+    /// can inspect and revoke the leases in a mistaken one.
+    pub(crate) fn check_namespace(&self) -> Result<(), Failure> {
+        if !is_given("--namespace") {
+            return Ok(());
+        }
+        input::variables::check_namespace(&self.namespace)
+            .map_err(|fault| Failure::usage(format!("--namespace: {fault}")))
     }
 }
 
@@ -147,7 +162,8 @@ impl ClusterArgs {
     pub(crate) async fn fetch(&self, path: &str) -> Result<tenure_client::Download, Failure> {
         let endpoints = self.members();
         let (tls, token) = (self.credentials.load(endpoints)?, self.credentials.token(endpoints)?);
-        Ok(tenure_client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
+        let fetch = || tenure_client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience);
+        Ok(once_listening(fetch).await?)
     }
 
     /// Downloads a whole report from the first member that responds.
@@ -180,9 +196,9 @@ impl ClusterArgs {
         let endpoints = self.members();
         let tls = self.credentials.load(endpoints)?;
         let token = self.credentials.token(endpoints)?;
-        let response =
-            tenure_client::post(endpoints, (tls.as_ref(), token.as_ref()), path, json, self.patience);
-        ClusterArgs::read_all(response.await?).await
+        let post =
+            || tenure_client::post(endpoints, (tls.as_ref(), token.as_ref()), path, json, self.patience);
+        ClusterArgs::read_all(once_listening(post).await?).await
     }
 
     async fn read_all(mut fetched: tenure_client::Download) -> Result<Vec<u8>, Failure> {
@@ -242,7 +258,7 @@ impl ClusterArgs {
         }
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));
         let binding = ClusterBinding { on_foreign: Some(on_foreign), ..ClusterBinding::default() };
-        let (session, spent) = connect_with_retries(&options, &binding, limit).await?;
+        let (session, spent) = once_listening(|| connect_with_retries(&options, &binding, limit)).await?;
         // A command may exit before it can release a late grant.
         Ok((session.without_direct_acquires(), spent))
     }
@@ -263,6 +279,20 @@ fn outage_reporter() -> OnLink {
             }
         }
     })
+}
+
+/// Repeats an attempt that reaches no endpoint, while the writer of a new access file may be starting.
+async fn once_listening<T, F>(attempt: impl Fn() -> F) -> Result<T, tenure_client::Error>
+where
+    F: Future<Output = Result<T, tenure_client::Error>>,
+{
+    loop {
+        match attempt().await {
+            Err(tenure_client::Error::Unavailable(Unavailable::Unreachable(_))) if access_file::is_new() => {}
+            result => return result,
+        }
+        tokio::time::sleep(START_POLL).await;
+    }
 }
 
 /// Connects, and tries again for up to `limit` while a member is silent: it may only be paused or

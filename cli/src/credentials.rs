@@ -5,7 +5,6 @@ use std::sync::Once;
 
 use clap::Args;
 use input::access::VARIABLE as ACCESS_FILE;
-use input::secret::is_jwt;
 use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFiles, TlsSettings};
 
 use crate::access_file::{self, Access};
@@ -33,9 +32,8 @@ pub(crate) struct CredentialArgs {
     /// The private key (PEM) of --cert. Other users must not be able to change the file.
     #[arg(long, env = "TENURE_KEY", hide_env_values = true, allow_hyphen_values = true, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// A private file with the bearer token or a JWT. Without this flag, the first of these variables is
-    /// used: TENURE_CREDENTIAL (a token), TENURE_TOKEN_FILE (a file), TENURE_TOKEN (a token). A
-    /// bearer token overrides the identity in a client certificate.
+    /// A private file with the bearer token or a JWT. Without this flag, a token in TENURE_CREDENTIAL
+    /// comes first. A bearer token overrides the identity in a client certificate.
     #[arg(
         long,
         env = "TENURE_TOKEN_FILE",
@@ -48,15 +46,12 @@ pub(crate) struct CredentialArgs {
 
 /// The variable for a bearer token. `tenure run` uses it to pass on a token from the environment.
 pub(crate) const CREDENTIAL: &str = "TENURE_CREDENTIAL";
-/// This variable may also hold a bearer token. Under `tenure run` it holds the fencing token, which
-/// is not secret.
-const TOKEN: &str = "TENURE_TOKEN";
 
 /// The source of the bearer token.
 enum TokenSource {
     File(PathBuf),
     AccessFile(&'static Access),
-    Variable { name: &'static str, text: String },
+    Variable(String),
 }
 
 impl CredentialArgs {
@@ -148,9 +143,10 @@ impl CredentialArgs {
         if file.is_some() && is_given("--token-file") {
             return file;
         }
-        variable(CREDENTIAL, |text| !text.is_empty())
+        let text = std::env::var_os(CREDENTIAL).unwrap_or_default().to_string_lossy().trim().to_owned();
+        (!text.is_empty())
+            .then_some(TokenSource::Variable(text))
             .or(file)
-            .or_else(|| variable(TOKEN, |text| text.starts_with(BEARER_START) || is_jwt(text)))
             .or_else(|| access_file::get().filter(|_| self.cert.is_none()).map(TokenSource::AccessFile))
     }
 
@@ -162,7 +158,7 @@ impl CredentialArgs {
                 let from = setting("--token-file", "TENURE_TOKEN_FILE");
                 (read_token_file(from, &path)?, from)
             }
-            Some(TokenSource::Variable { name, text }) => (text, name),
+            Some(TokenSource::Variable(text)) => (text, CREDENTIAL),
             Some(TokenSource::AccessFile(Access { path, file, .. })) => {
                 check_mode(ACCESS_FILE, path)?;
                 (file.token.clone(), ACCESS_FILE)
@@ -188,7 +184,7 @@ impl CredentialArgs {
     pub(crate) fn credential(&self) -> Option<String> {
         match self.source()? {
             TokenSource::File(_) | TokenSource::AccessFile(_) => None,
-            TokenSource::Variable { text, .. } => Some(text),
+            TokenSource::Variable(text) => Some(text),
         }
     }
 
@@ -208,12 +204,6 @@ impl CredentialArgs {
         });
         named.chain(access)
     }
-}
-
-/// Reads a credential from a variable. Ignores the value unless `accepts` returns true.
-fn variable(name: &'static str, accepts: impl Fn(&str) -> bool) -> Option<TokenSource> {
-    let text = std::env::var_os(name)?.to_string_lossy().trim().to_owned();
-    accepts(&text).then_some(TokenSource::Variable { name, text })
 }
 
 /// The variable if it has supplied the value, and otherwise the flag.

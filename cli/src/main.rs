@@ -6,6 +6,7 @@
 //!   parse, paths, usage        flag values, and clap's errors in our format
 //!   help, leading_flags        the groups of `--help`; connection flags before the command
 //!   connect, credentials       connection flags, sessions, certificates and bearer tokens
+//!   child_variables            the same settings, for a child command
 //!   claim_args                 flags of claim and acquire
 //!   selection, scope           --prefix and --all-namespaces; the limit that a namespace sets
 //!   contention, queue_view     waiters and pools: reading and formatting them
@@ -26,6 +27,7 @@
 #![cfg_attr(any(not(target_os = "linux"), feature = "portable"), allow(dead_code))]
 
 mod access_file;
+mod child_variables;
 mod claim_args;
 mod commands;
 mod connect;
@@ -63,7 +65,6 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use input::variables;
 
 use crate::commands::{
     acquire, activity, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
@@ -145,6 +146,7 @@ fn main() -> ExitCode {
     signals::unblock();
     leading_flags::move_behind_command::<Cli>(&mut args);
     let wants_json = usage::wants_json(&args);
+    access_file::wait::<Cli>(&args);
     let cli: Cli = match usage::read(args) {
         ParseOutcome::Run(cli) => cli,
         ParseOutcome::Show(text) => {
@@ -156,26 +158,8 @@ fn main() -> ExitCode {
         }
         ParseOutcome::Invalid(failure) => return end(Err(failure), wants_json),
     };
-    warn_of_variables(&cli.command);
     tenure_client::leave_warnings_to_command();
     end(cli.command.run(), wants_json)
-}
-
-/// Warns of likely mistakes in the environment. `serve` rejects misspelt variables instead, because
-/// a server could run misconfigured for months. `test-server` reads none.
-fn warn_of_variables(command: &Command) {
-    if matches!(command, Command::Serve(_) | Command::TestServer(_)) {
-        return;
-    }
-    for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        if let Some(warning) = variables::name_warning(&name) {
-            say(warning);
-        }
-    }
-    let namespace = std::env::var("TENURE_NAMESPACE").ok().filter(|_| !usage::is_given("--namespace"));
-    if let Some(warning) = namespace.as_deref().and_then(variables::namespace_warning) {
-        say(format!("warning: {warning}"));
-    }
 }
 
 impl Command {

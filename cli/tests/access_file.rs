@@ -16,7 +16,7 @@ fn with_file(member: &Server, file: &str, line: &str) -> Command {
 /// The first operator's file has no usable endpoint, because the test's member listens on port 0.
 fn operate(member: &Server, line: &str) -> String {
     let mut command = with_file(member, "operator/admin.json", line);
-    done(command.arg("--patience=20s").env("TENURE_ENDPOINTS", member.endpoint())).trim().to_owned()
+    done(command.args(["--patience=20s", "--endpoints", &member.endpoint()])).trim().to_owned()
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn file_serves_a_command_and_its_children_unless_it_is_wrong() {
     };
     refuses(app("get billing").env("TENURE_NAMESPACE", "test"), "\"prod\"");
     refuses(&mut with_file(&member, "operator/admin.token", "get a"), "JSON");
-    refuses(&mut with_file(&member, "missing", "status"), "No such file");
+    refuses(&mut with_file(&member, "missing", "status --patience 1s"), "No such file");
     refuses(&mut with_file(&member, &fs::read_to_string(member.path("app.json")).unwrap(), "get a"), "path");
     fs::set_permissions(member.path("app.json"), fs::Permissions::from_mode(0o666)).unwrap();
     refuses(&mut app("get billing"), "chmod");
@@ -77,13 +77,24 @@ fn running_commands_follow_new_endpoints() {
     fs::write(member.path("app.json"), old).unwrap();
     let spawn = |line| Process::spawn(with_file(&member, "app.json", line));
     let mut status = spawn("status --watch --interval 50ms --patience 1s");
-    let mut job = spawn("run job --once-for key -- printenv TENURE_ENDPOINTS");
+    let mut job = spawn("run job --once-for key -- printenv TENURE_LEASE");
     status.logged("no endpoint could be reached", 1);
     job.logged("waiting for the cluster", 1);
     fs::rename(member.path("new.json"), member.path("app.json")).unwrap();
     assert!(job.wait().success(), "{}", job.log());
-    assert_eq!(job.line().trim(), member.endpoint());
+    assert_eq!(job.line().trim(), "job");
     assert!(status.line().starts_with("1\t"));
+}
+
+#[test]
+fn offline_commands_do_not_wait_for_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("jobs"), "# tenure: a\n@daily true\n").unwrap();
+    for line in ["version", "get --help", "crontab jobs --check --zone UTC"] {
+        let mut command = tenure(&Vec::from_iter(line.split(' ')));
+        let (code, stderr) = said(command.current_dir(&folder).env("TENURE_ACCESS_FILE", "missing"));
+        assert!(code == Some(0) && !stderr.contains("waiting"), "{line}: {stderr}");
+    }
 }
 
 #[test]

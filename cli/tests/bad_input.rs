@@ -237,7 +237,7 @@ fn invalid_or_misspelt_variables_are_named() {
     assert_eq!(code, Some(2));
     assert_says(&stderr, &["error[bad_endpoint]: TENURE_ENDPOINTS is \"bad:x\": "]);
     let (code, stderr) = run(&["get", "a", "--endpoints", "127.0.0.1:1"], "TENURE_NAMESPCE", "x");
-    assert_eq!(code, Some(3));
+    assert_eq!(code, Some(2));
     assert_says(&stderr, &["\"TENURE_NAMESPCE\"", "TENURE_NAMESPACE"]);
     let (code, stderr) = run(&["serve", "--dev"], "TENURE_LISTN", "127.0.0.1:0");
     assert_eq!(code, Some(2));

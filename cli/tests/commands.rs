@@ -283,18 +283,11 @@ fn spellings_of_other_tools_work() {
 }
 
 #[test]
-fn each_mistake_in_the_environment_is_reported() {
+fn unexpanded_namespace_can_be_read_but_takes_no_lease() {
     let node = Server::start();
-    let variables = [("TENURE_NAMESPACE", "prod # live"), ("TENURE_NAMSPACE", "private")];
-    let claim = |flags: &[&str]| {
-        let output = node.command(&["claim", "a"]).args(flags).envs(variables).output().unwrap();
-        String::from_utf8(output.stderr).unwrap()
-    };
-    let stderr = claim(&[]);
-    for part in ["TENURE_NAMESPACE is <prod # live>", "mean TENURE_NAMESPACE"] {
-        assert_eq!(stderr.matches(part).count(), 1, "{part}: {stderr}");
+    for command in ["claim a", "acquire a", "run a -c true", "crontab missing"] {
+        let words = Vec::from_iter(command.split(' ').chain(["-n", "${STAGE}"]));
+        assert!(node.fails(&words, 2).contains("unexpanded variable"), "{command}");
     }
-    assert!(!stderr.contains("private"), "{stderr}");
-    assert_eq!(node.done(&["count", "-n", "prod # live"]), "1\n");
-    assert!(!claim(&["-n", "prod"]).contains("TENURE_NAMESPACE is"));
+    assert_eq!(node.done(&["count", "-n", "${STAGE}"]), "0\n");
 }

@@ -52,7 +52,10 @@ fn cluster_grows_and_replaces_voters() {
     drop(third);
     let [removed, first] = [2, 0].map(|machine| format!("https://{}", cluster.addresses(machine)[0]));
     let mut create = cluster.operator("token create late --role auditor --access-file late.json");
-    done(create.env("TENURE_ENDPOINTS", format!("{removed},{first}")));
+    let mut admin: serde_json::Value = serde_json::from_str(&cluster.read("0/operator/admin.json")).unwrap();
+    admin["endpoints"] = serde_json::json!([removed, first]);
+    fs::write(cluster.folder.path("0/operator/admin.json"), admin.to_string()).unwrap();
+    done(&mut create);
     assert!(!cluster.read("late.json").contains(&removed));
     for goal in ["--voters 3", "--replace 3"] {
         assert_eq!(done(cluster.operator(&format!("members invite {goal} --if-needed"))), "");

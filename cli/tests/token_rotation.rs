@@ -36,7 +36,7 @@ fn rotated_token_has_the_same_rights_and_revokes_nothing() {
         assert!(before["created_at_ms"].as_u64().unwrap() < after["created_at_ms"].as_u64().unwrap());
         for created in [&old, &new] {
             let run = |args: &[&str]| {
-                said(member.command(args).env("TENURE_TOKEN", created["token"].as_str().unwrap()))
+                said(member.command(args).env("TENURE_CREDENTIAL", created["token"].as_str().unwrap()))
             };
             assert_eq!(listed(&member, created)["idle_ms"], json!(null));
             assert_eq!(run(&["get", "a", "-n", "prod"]).0, Some(0));

@@ -161,10 +161,10 @@ fn invalid_token_is_a_usage_error_and_is_not_quoted() {
         "unauthenticated"
     );
     let (code, stderr) =
-        said(member.command(&["count", "--patience", "20s"]).env("TENURE_TOKEN", text.trim()));
+        said(member.command(&["count", "--patience", "20s"]).env("TENURE_CREDENTIAL", text.trim()));
     assert_eq!(code, Some(0), "{stderr}");
     let mut clear = tenure(&["count", "--endpoints", "lease.example:1"]);
-    let (code, stderr) = said(clear.env("TENURE_TOKEN", text.trim()));
+    let (code, stderr) = said(clear.env("TENURE_CREDENTIAL", text.trim()));
     assert_eq!(code, Some(2), "{stderr}");
     assert!(stderr.contains("without TLS"), "{stderr}");
 }
@@ -183,7 +183,6 @@ fn command_has_the_credential_of_its_run() {
         assert!(printed.trim().parse::<u64>().is_ok(), "not a fencing token: {printed}");
     };
     let (text, file) = (text.trim(), file.as_str());
-    run(&[], &[("TENURE_TOKEN", text)]);
     run(&[], &[("TENURE_TOKEN_FILE", file)]);
     run(&[], &[("TENURE_CREDENTIAL", text), ("TENURE_TOKEN_FILE", "/no/such/file"), ("TENURE_TOKEN", "41")]);
     // The flag overrides all variables, for the command too.

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Namespace, Options, Session};
+use tenure_client::{Acquire, Options, Session};
 use tokio::time::sleep;
 use tokio_postgres::{Client, NoTls};
 
@@ -18,11 +18,10 @@ use tokio_postgres::{Client, NoTls};
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: counter HOLDER")?;
     let session = Session::connect(Options::from_env()?).await?;
-    let namespace = Namespace::from_env()?;
     let url = std::env::var("DATABASE_URL").map_err(|_| "set DATABASE_URL")?;
     let (database, connection) = tokio_postgres::connect(&url, NoTls).await?;
     tokio::spawn(connection);
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("counter", &holder) };
+    let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new("counter", &holder) };
     loop {
         let guard = session.hold_queued(acquire.clone()).await?;
         match increment(&database, &holder, guard.token().try_into()?).await {

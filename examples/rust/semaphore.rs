@@ -7,15 +7,14 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Namespace, Options, Session};
+use tenure_client::{Acquire, Options, Session};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: semaphore HOLDER")?;
     let session = Session::connect(Options::from_env()?).await?;
-    let namespace = Namespace::from_env()?;
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("gpu", &holder) };
+    let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new("gpu", &holder) };
     loop {
         let guard = session.hold_slot(acquire.clone(), 3).await?;
         tokio::select! {

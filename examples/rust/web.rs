@@ -13,7 +13,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use tenure_client::{Acquire, Election, Namespace, Options, ScheduledRun, Session, Term, lease_name};
+use tenure_client::{Acquire, Election, Options, ScheduledRun, Session, Term, lease_name};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Semaphore;
@@ -67,7 +67,7 @@ async fn report(run: ScheduledRun) -> Outcome {
 
 async fn charge(session: Session, account: String) -> Outcome {
     let holder = session.default_holder().await?;
-    let acquire = Namespace::from_env()?.acquire(lease_name("billing", &["account", &account]), holder);
+    let acquire = Acquire::new(lease_name("billing", &["account", &account]), holder);
     let guard = session.hold_queued(Acquire { timeout: Some(Duration::from_secs(30)), ..acquire }).await?;
     execute("INSERT INTO charges VALUES ($1, $2)", &[&account, &i64::try_from(guard.token())?]).await?;
     Ok(guard.release().await?)

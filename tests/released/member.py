@@ -16,5 +16,5 @@ def start_member(
 def attempt_command(member: Member, *words: str) -> subprocess.CompletedProcess[str]:
     access = {"TENURE_ENDPOINTS": member.address}
     if member.token is not None:
-        access["TENURE_TOKEN"] = member.token
+        access["TENURE_CREDENTIAL"] = member.token
     return attempt_tenure(*words, cwd=member.folder, env=access)

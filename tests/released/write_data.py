@@ -213,14 +213,16 @@ def invite(folder: pathlib.Path) -> None:
         variables = {"TENURE_TLS_MANAGED": "true"}
         member = Member(stack, folder, ["--config=tenure.toml"], variables=variables)
         member.start()
-        access = {
-            "TENURE_ACCESS_FILE": f"{folder}/operator/admin.json",
-            "TENURE_ENDPOINTS": f"https://{member.address}",
-        }
-        run_tenure("members", "set-address", "1", "127.83.0.8:7401", env=access)
-        (folder / "secret").write_text(run_tenure("members", "invite", "--voters=3", env=access))
+        access = {"TENURE_ACCESS_FILE": f"{folder}/operator/admin.json"}
+
+        def members(*words: str) -> str:
+            endpoints = f"--endpoints=https://{member.address}"
+            return run_tenure("members", *words, endpoints, env=access)
+
+        members("set-address", "1", "127.83.0.8:7401")
+        (folder / "secret").write_text(members("invite", "--voters=3"))
         run_tenure("join", "--host=127.83.0.9", "--invitation-file=secret", cwd=folder)
-        run_tenure("members", "remove", "2", env=access)
+        members("remove", "2")
 
 
 def repeat_job(member: Member, app_token: str) -> int:

@@ -51,6 +51,7 @@ pub(crate) struct Acquire {
 }
 
 pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
+    args.cluster.check_namespace()?;
     let reply = run_interruptible(acquire_and_confirm(args), |signal| Err(interrupted(&args.name, signal)))?;
     print_grant(reply, args.json, "acquired")
 }

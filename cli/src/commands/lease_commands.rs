@@ -83,6 +83,7 @@ pub(crate) struct Release {
 }
 
 pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
+    args.cluster.check_namespace()?;
     check_names(&args.names)?;
     let reply = runtime()?.block_on(send_claim(&args.request, &args.names, &args.cluster))?;
     let Reply::Grants(grants) = &reply else { return print_grant(reply, args.json, "claimed") };

@@ -17,7 +17,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Namespace, Options, Session};
+use tenure_client::{Acquire, Options, Session};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config, NoTls};
 
@@ -30,10 +30,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         return Err("give a PostgreSQL connection string, and a name that no other process has".into());
     };
     let session = Session::connect(Options::from_env()?).await?;
-    let namespace = Namespace::from_env()?;
     let mut database = open(&database.parse()?).await?;
 
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire(LEASE, &holder) };
+    let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new(LEASE, &holder) };
     let guard = session.hold(acquire).await?;
     for _ in 1..=10 {
         // The check saves a round trip. It does not protect the table: the token does.

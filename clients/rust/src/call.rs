@@ -26,11 +26,11 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim in the namespace `default`, for 15 s, without a value. To follow
-    /// `TENURE_NAMESPACE`, use [`crate::Namespace::claim`].
+    /// A claim for 15 s, without a value, in the namespace of [`crate::Namespace::from_env`]. If the
+    /// environment names no valid namespace, the call that takes the claim fails with the cause.
     pub fn new(name: impl Into<String>, holder: impl Into<String>) -> Claim {
         Claim {
-            namespace: api::NAMESPACE_DEFAULT.to_owned(),
+            namespace: crate::namespace::of_new_request(),
             name: name.into(),
             holder: holder.into(),
             ttl: Duration::from_secs(15),
@@ -70,8 +70,7 @@ pub struct Acquire {
 }
 
 impl Acquire {
-    /// An acquire in the namespace `default`, with a ttl of 15 s, no value and no timeout. To follow
-    /// `TENURE_NAMESPACE`, use [`crate::Namespace::acquire`].
+    /// An acquire with a ttl of 15 s, no value and no timeout, in the namespace of [`Claim::new`].
     pub fn new(name: impl Into<String>, holder: impl Into<String>) -> Acquire {
         let Claim { namespace, name, holder, ttl, value } = Claim::new(name, holder);
         Acquire { namespace, name, holder, ttl, value, timeout: None }

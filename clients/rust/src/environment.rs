@@ -3,15 +3,17 @@
 use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use api::wire::{Code, Problem};
 use input::access::{AccessFile, MALFORMED_ENDPOINT, VARIABLE as ACCESS_FILE};
 
 use crate::{
-    BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, TlsSettings,
-    namespace_warning, secret_file,
+    Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, TlsSettings, secret_file,
+    warning,
 };
 
+pub(crate) mod checks;
 #[cfg(test)]
 mod tests;
 
@@ -35,57 +37,56 @@ impl Options {
     /// | `TENURE_CERT`, `TENURE_KEY` | paths of a client certificate and its key |
     /// | `TENURE_CREDENTIAL` | a bearer token |
     /// | `TENURE_TOKEN_FILE` | path of a file with a bearer token, which [may change](Bearer::follow_file) |
-    /// | `TENURE_TOKEN` | a bearer token; any other value is ignored |
-    /// | `TENURE_ACCESS_FILE` | path of a file with the endpoints, the CA and a token; the variables above override it |
+    /// | `TENURE_ACCESS_FILE` | path of a file with the endpoints, the CA, the namespace and a token |
     ///
-    /// A running session follows the changes of the access file.
+    /// The access file is complete: a variable that contradicts it is an error. A running session
+    /// follows its changes. If it does not exist, this call blocks for up to 5 s, because a sidecar
+    /// may be about to write it.
     ///
     /// The first bearer token in this order is used. A token or key file that other users can read
     /// causes one warning.
     ///
-    /// `TENURE_NAMESPACE` changes no call: use [`Namespace::from_env`] for that. If the variable is
-    /// set to a value other than `default`, and the process then takes a lease in another
-    /// namespace, the client warns once, through `tracing` or, without a subscriber, on stderr.
-    ///
     /// # Errors
     /// A variable or its file is invalid, other users can change a secret file, or certificates are
-    /// set although no endpoint uses TLS.
+    /// set although no endpoint uses TLS. `TENURE_TOKEN` has a bearer token: it is only for the
+    /// fencing token. The errors of [`Namespace::from_env`] apply too.
     pub fn from_env() -> Result<Options, EnvError> {
-        namespace_warning::check_environment();
-        let environment = Environment(&|name| std::env::var_os(name));
-        // With an invalid value, the `tenure` command fails and holds nothing. `default` shows no
-        // intent, because `tenure run` always exports the variable.
-        if let Ok(Some(namespace)) = environment.namespace()
-            && namespace.as_str() != api::NAMESPACE_DEFAULT
-        {
-            namespace_warning::set_expected(namespace.as_str());
-        }
-        environment.options()
+        checks::check_names()?;
+        Environment::PROCESS.wait_for_access_file();
+        Environment::PROCESS.options()
     }
 }
 
 impl Namespace {
     /// Reads `TENURE_NAMESPACE` as the `tenure` command does. The default is the namespace in
-    /// `TENURE_ACCESS_FILE`, or else `default`.
+    /// `TENURE_ACCESS_FILE`, or else `default`. It waits for that file as [`Options::from_env`] does.
     ///
     /// # Errors
-    /// The variable is empty or invalid, the file is unusable, or their namespaces differ.
+    /// The variable is empty or invalid, or has quotes or an unexpanded variable. Another variable
+    /// begins with `TENURE_N`. The file is unusable, or has another namespace.
     pub fn from_env() -> Result<Namespace, EnvError> {
-        namespace_warning::check_environment();
-        let namespace = Environment(&|name| std::env::var_os(name)).namespace()?;
+        Environment::PROCESS.wait_for_access_file();
+        Namespace::current()
+    }
+
+    /// Like [`Namespace::from_env`], but does not wait. It is cheap enough for each request.
+    pub(crate) fn current() -> Result<Namespace, EnvError> {
+        static NAMES: LazyLock<Result<(), EnvError>> = LazyLock::new(checks::check_names);
+        NAMES.clone()?;
+        let namespace = Environment::PROCESS.namespace()?;
         Ok(namespace.unwrap_or_else(|| Namespace(api::NAMESPACE_DEFAULT.to_owned())))
     }
 
     /// The test's namespace if these are a shared test server, and otherwise that of the environment.
     pub(crate) fn default_for(endpoints: &[Endpoint]) -> Result<Namespace, EnvError> {
         let test = endpoints.iter().find_map(|endpoint| endpoint.source.test);
-        test.map_or_else(Namespace::from_env, |test| Ok(Namespace(format!("test-{test:016x}"))))
+        test.map_or_else(Namespace::current, |test| Ok(Namespace(format!("test-{test:016x}"))))
     }
 }
 
 /// Reads `TENURE_HOLDER`.
 pub(crate) fn holder() -> Result<Option<String>, EnvError> {
-    Environment(&|name| std::env::var_os(name)).holder()
+    Environment::PROCESS.holder()
 }
 
 /// An environment variable is missing or invalid. The error never contains a secret.
@@ -116,8 +117,11 @@ fn invalid(variable: &'static str, reason: impl fmt::Display) -> EnvError {
 struct Environment<'a>(&'a dyn Fn(&str) -> Option<OsString>);
 
 impl Environment<'_> {
+    const PROCESS: Environment<'static> = Environment(&|name| std::env::var_os(name));
+
     fn options(&self) -> Result<Options, EnvError> {
         let access = self.access_file()?;
+        self.check(access.as_ref().map(|(_, file)| file), |_| false)?;
         let mut endpoints = match (self.text(ENDPOINTS), &access) {
             (None, Some((path, file))) => Endpoint::of_access_file(path, &file.endpoints.join(","))
                 .map_err(|_| invalid(ACCESS_FILE, MALFORMED_ENDPOINT))?,
@@ -142,26 +146,33 @@ impl Environment<'_> {
         Ok(Options { tls, token, ..Options::new(endpoints) })
     }
 
+    fn access_path(&self) -> Option<PathBuf> {
+        (self.0)(ACCESS_FILE)
+            .filter(|path| !path.is_empty())
+            .map(|path| input::access::locate(Path::new(&path)))
+    }
+
+    fn wait_for_access_file(&self) {
+        if let Some(path) = self.access_path() {
+            input::access::wait_for(&path, Options::new(Vec::new()).deadline, warning::warn);
+        }
+    }
+
     fn access_file(&self) -> Result<Option<(PathBuf, AccessFile)>, EnvError> {
-        let Some(path) = (self.0)(ACCESS_FILE).filter(|path| !path.is_empty()) else { return Ok(None) };
-        let namespace = self.name(NAMESPACE, api::rules::Namespace::parse)?;
+        let Some(path) = self.access_path() else { return Ok(None) };
         let unusable = |reason| invalid(ACCESS_FILE, reason);
-        let (path, file) = AccessFile::open(Path::new(&path), namespace.as_deref()).map_err(unusable)?;
+        let file = AccessFile::read(&path).map_err(unusable)?;
         secret_file::check_mode(ACCESS_FILE, &path).map_err(unusable)?;
         Ok(Some((path, file)))
     }
 
     fn namespace(&self) -> Result<Option<Namespace>, EnvError> {
-        let variable = self.name(NAMESPACE, api::rules::Namespace::parse)?;
         // The namespace cannot change, and the file may be half written now.
-        let path = (self.0)(ACCESS_FILE).and_then(|path| std::path::absolute(path).ok());
-        if let Some(first) = path.and_then(|path| input::access::first_content(&path))
-            && variable.as_ref().zip(first.namespace.as_ref()).is_none_or(|(set, own)| set == own)
-        {
-            return Ok(variable.or_else(|| first.namespace.clone()).map(Namespace));
-        }
-        let in_file = self.access_file()?.and_then(|(_, file)| file.namespace);
-        Ok(variable.or(in_file).map(Namespace))
+        let name = match self.access_path().and_then(|path| input::access::first_content(&path)) {
+            Some(first) => self.namespace_beside(Some(first))?,
+            None => self.namespace_beside(self.access_file()?.map(|(_, file)| file).as_ref())?,
+        };
+        Ok(name.map(Namespace))
     }
 
     fn holder(&self) -> Result<Option<String>, EnvError> {
@@ -205,23 +216,15 @@ impl Environment<'_> {
     }
 
     fn token(&self) -> Result<Option<Bearer>, EnvError> {
-        let (variable, text) = if let Some(text) = self.text(CREDENTIAL).filter(|text| !text.is_empty()) {
-            (CREDENTIAL, text)
-        } else if let Some(path) = self.path(TOKEN_FILE)? {
-            let unusable = |reason: String| invalid(TOKEN_FILE, reason);
-            let text = secret_file::read(&path).map_err(unusable)?;
-            secret_file::check_mode(TOKEN_FILE, &path).map_err(unusable)?;
-            let token = Bearer::parse(&text).map_err(|error| invalid(TOKEN_FILE, error))?;
-            return Ok(Some(token.follow_file_in(TOKEN_FILE, &path)));
-        } else if let Some(text) =
-            self.text(TOKEN).filter(|text| text.starts_with(BEARER_START) || input::secret::is_jwt(text))
-        {
-            // The prefix matters, because `tenure run` puts the fencing token in this variable.
-            (TOKEN, text)
-        } else {
-            return Ok(None);
-        };
-        Bearer::parse(&text).map(Some).map_err(|error| invalid(variable, error))
+        if let Some(text) = self.text(CREDENTIAL).filter(|text| !text.is_empty()) {
+            return Bearer::parse(&text).map(Some).map_err(|error| invalid(CREDENTIAL, error));
+        }
+        let Some(path) = self.path(TOKEN_FILE)? else { return Ok(None) };
+        let unusable = |reason: String| invalid(TOKEN_FILE, reason);
+        let text = secret_file::read(&path).map_err(unusable)?;
+        secret_file::check_mode(TOKEN_FILE, &path).map_err(unusable)?;
+        let token = Bearer::parse(&text).map_err(|error| invalid(TOKEN_FILE, error))?;
+        Ok(Some(token.follow_file_in(TOKEN_FILE, &path)))
     }
 
     fn text(&self, name: &str) -> Option<String> {

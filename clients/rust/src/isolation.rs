@@ -9,8 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use api::wire::{Code, Problem};
 
 use crate::machine::steps::Request;
-use crate::namespace_warning::taken_namespace;
-use crate::{Endpoint, Error};
+use crate::{Endpoint, Error, namespace};
 
 /// The loopback ports of this process's test servers. A shared server counts as port 0: a session from
 /// the environment would miss the test's namespace.
@@ -38,13 +37,14 @@ pub(crate) fn check(endpoints: &[Endpoint]) -> Result<(), Error> {
     Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("TENURE_ENDPOINTS")))
 }
 
-/// On a shared server, refuses to take a lease in `default`, where parallel tests would collide.
+/// On a shared server, refuses to take a lease in the environment's namespace, where parallel tests
+/// would collide.
 pub(crate) fn check_namespace(endpoints: &[Endpoint], request: &Request) -> Result<(), Error> {
     let is_shared = endpoints.iter().any(|endpoint| endpoint.source.test.is_some());
-    if !is_shared || taken_namespace(request, |used| *used == api::NAMESPACE_DEFAULT).is_none() {
+    if !is_shared || !namespace::is_taken_in(request, &namespace::of_new_request()) {
         return Ok(());
     }
-    let message = "other tests share the namespace \"default\" of this server. Nothing was done; build the \
+    let message = "other tests share the default namespace of this server. Nothing was done; build the \
                    claim with TestServer::namespace";
     Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("namespace")))
 }

@@ -22,11 +22,11 @@ pub struct LeaseSet {
 }
 
 impl LeaseSet {
-    /// From 1 to 16 different leases in the namespace `default`, with a ttl of 15 s, no value and
-    /// no timeout. To follow `TENURE_NAMESPACE`, use [`crate::Namespace::lease_set`].
+    /// From 1 to 16 different leases with a ttl of 15 s, no value and no timeout, in the namespace
+    /// of [`crate::Claim::new`].
     pub fn new(names: impl IntoIterator<Item: Into<String>>, holder: impl Into<String>) -> LeaseSet {
         let claim = wire::ClaimAll {
-            namespace: api::NAMESPACE_DEFAULT.to_owned(),
+            namespace: crate::namespace::of_new_request(),
             names: names.into_iter().map(Into::into).collect(),
             holder: holder.into(),
             ttl_ms: Some(api::rules::TTL_DEFAULT.as_millis()),

@@ -32,11 +32,11 @@
 //! # Locks
 //!
 //! ```no_run
-//! # use tenure_client::{Error, Namespace, Session};
+//! # use tenure_client::{Acquire, Error, Session};
 //! # async fn deploy(_: u64) -> Result<(), Error> { Ok(()) }
 //! # async fn example(session: Session) -> Result<(), Box<dyn std::error::Error>> {
 //! let holder = session.default_holder().await?;
-//! let guard = session.hold_queued(Namespace::from_env()?.acquire("deploy", holder)).await?;
+//! let guard = session.hold_queued(Acquire::new("deploy", holder)).await?;
 //! tokio::select! {
 //!     biased;
 //!     why = guard.lost() => return Err(why.to_string().into()),
@@ -64,7 +64,7 @@
 //! | type | purpose |
 //! |---|---|
 //! | [`Options`] | endpoints, credentials and timeouts; see [`Options::from_env`] |
-//! | [`Namespace`] | builds claims in the namespace that `TENURE_NAMESPACE` names |
+//! | [`Namespace`] | the environment's namespace, for calls that take one as an argument |
 //! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
 //! | [`Guard`] | a lease that is extended automatically, and released on drop |
 //! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life |
@@ -129,7 +129,6 @@ mod loss;
 pub mod machine;
 mod mailbox;
 mod namespace;
-mod namespace_warning;
 mod naming;
 mod occurrence;
 mod operations;
@@ -176,6 +175,9 @@ pub use clock::{Clock, HolderClock, Instant};
 pub use election::{Election, Health, Leader, Observer, Shard, Shards, Term};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
 pub use environment::EnvError;
+// Only for the `tenure` command.
+#[doc(hidden)]
+pub use environment::checks::{OVERRIDES, check_variables};
 pub use error::*;
 pub use fetch::{Download, DownloadError, fetch, post};
 pub use grant::Grant;

@@ -16,12 +16,11 @@ use crate::closing::Closing;
 use crate::machine::OpId;
 use crate::machine::steps::{Request, Response};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants};
-use crate::namespace_warning::warn_if_unexpected;
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
     Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, Options, Step, StepOutput,
-    Unavailable, Unknown, isolation, public_instance,
+    Unavailable, Unknown, isolation, namespace, public_instance,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -352,8 +351,8 @@ impl Session {
     ) -> Result<Response, Error> {
         let origin = &self.shared.mailbox.origin;
         self.check_usable()?;
+        namespace::check(&ask)?;
         isolation::check_namespace(&self.shared.implicit_endpoints, &ask)?;
-        warn_if_unexpected(&ask);
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();

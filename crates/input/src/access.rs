@@ -2,11 +2,13 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use std::time::{Duration, Instant};
 
-use lease::{Namespace, Quoted};
+use lease::Namespace;
 use serde_json::{Value, json};
 
-use crate::{file, pem, text};
+use crate::duration::GoDuration;
+use crate::{file, pem, text, variables};
 
 /// The variable that names the file.
 pub const VARIABLE: &str = "TENURE_ACCESS_FILE";
@@ -14,6 +16,9 @@ pub const VARIABLE: &str = "TENURE_ACCESS_FILE";
 /// The fault of a file with an endpoint that the client cannot parse.
 pub const MALFORMED_ENDPOINT: &str =
     "`endpoints` has a malformed entry: write HOST:PORT, or https://HOST:PORT for TLS";
+
+/// How often [`wait_for`] looks for the file.
+const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// The path and the content of the first file that this process has read. Leases in two
 /// namespaces do not exclude each other, so a replaced file must not move a running program.
@@ -53,7 +58,8 @@ impl AccessFile {
             return Err(wrong("`endpoints` is not a list of addresses"));
         }
         let namespace = field("namespace")?;
-        if namespace.as_deref().is_some_and(|name| Namespace::parse(name).is_err()) {
+        let is_valid = |name| Namespace::parse(name).is_ok() && variables::check_namespace(name).is_ok();
+        if !namespace.as_deref().is_none_or(is_valid) {
             return Err(wrong("`namespace` is not a valid namespace"));
         }
         let ca = field("ca")?;
@@ -87,28 +93,40 @@ impl AccessFile {
         Ok(access)
     }
 
-    /// Reads the file that [`VARIABLE`] names, and returns its absolute path too. `namespace` is the
-    /// value of `TENURE_NAMESPACE`.
-    ///
-    /// # Errors
-    /// As [`AccessFile::read`]. Also fails if the two namespaces differ.
-    pub fn open(path: &Path, namespace: Option<&str>) -> Result<(PathBuf, AccessFile), String> {
-        let path = std::path::absolute(path).map_err(|error| error.to_string())?;
-        let access = AccessFile::read(&path)?;
-        match (access.namespace.as_deref(), namespace) {
-            (Some(own), Some(other)) if own != other => Err(format!(
-                "its file has the namespace {}, but TENURE_NAMESPACE is {}: unset that variable",
-                Quoted(own),
-                Quoted(other)
-            )),
-            _ => Ok((path, access)),
-        }
-    }
-
     /// The content for a file.
     pub fn to_json(&self) -> String {
         let AccessFile { endpoints, ca, namespace, token } = self;
         format!("{:#}\n", json!({"endpoints": endpoints, "ca": ca, "namespace": namespace, "token": token}))
+    }
+}
+
+/// The absolute form of the path in [`VARIABLE`]. A later change of the working directory does not
+/// change it.
+pub fn locate(path: &Path) -> PathBuf {
+    static LOCATED: OnceLock<(PathBuf, PathBuf)> = OnceLock::new();
+    let absolute = || std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let (given, located) = LOCATED.get_or_init(|| (path.to_owned(), absolute()));
+    if given == path { located.clone() } else { absolute() }
+}
+
+/// Whether the file does not exist. Any other fault is left to [`AccessFile::read`].
+pub fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
+}
+
+/// Blocks for up to `limit` while the file is missing, because a sidecar may be about to write it.
+/// `notify` gets a message for the user before the wait.
+pub fn wait_for(path: &Path, limit: Duration, notify: impl FnOnce(&str)) {
+    if !is_missing(path) {
+        return;
+    }
+    notify(&format!(
+        "the file in {VARIABLE} does not exist; waiting up to {} for it",
+        GoDuration::from(limit)
+    ));
+    let began = Instant::now();
+    while is_missing(path) && began.elapsed() < limit {
+        std::thread::sleep(POLL_EVERY);
     }
 }
 
@@ -138,7 +156,7 @@ mod tests {
         #[test]
         fn whole_file_is_read_back_and_a_cut_one_is_refused(
             endpoints in proptest::collection::vec(".*", 1..4),
-            namespace in proptest::option::of("[a-zé\"]{1,20}"),
+            namespace in proptest::option::of(r"[a-zé\\]{1,20}"),
             cut: proptest::sample::Index,
         ) {
             let access = AccessFile { endpoints, ca: None, namespace, token: "hunter2".to_owned() };

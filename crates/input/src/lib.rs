@@ -10,7 +10,7 @@
 //! | [`secret`] | redacts tokens and private keys in messages |
 //! | [`json`] | escapes invisible characters in JSON output |
 //! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
-//! | [`variables`] | finds likely mistakes in environment variables |
+//! | [`variables`] | refuses mistakes in the choice of a namespace |
 //!
 //! Errors never quote the input, except for an unknown unit. This keeps a damaged key or token out
 //! of the logs. An error about a credential has no path either, because that may be a pasted

@@ -61,7 +61,7 @@ class Site:
         parts = ({"alg": "RS256"}, {**claims, "iat": now, "exp": now + seconds})
         signed = ".".join(encode(json.dumps(part).encode()) for part in parts)
         token = f"{signed}.{encode(KEY.sign(signed.encode(), padding.PKCS1v15(), SHA256()))}"
-        variables = {"TENURE_ENDPOINTS": self.member.address, "TENURE_TOKEN": token}
+        variables = {"TENURE_ENDPOINTS": self.member.address, "TENURE_CREDENTIAL": token}
         done = attempt_tenure("whoami", "--patience=60s", env=variables)
         return done.stdout.split("\t")[0] or done.stderr
 

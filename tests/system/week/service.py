@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import gzip
+import json
 import os
 import signal
 import sys
@@ -137,7 +138,11 @@ class Service:
             "TENURE_HOLDER": replica.name,
         }
         if endpoint:
-            variables["TENURE_ENDPOINTS"] = endpoint
+            fields = json.loads(self.access_file.read_text()) | {"endpoints": [endpoint]}
+            file = self.access_file.with_name(f"{replica.name}.json")
+            file.touch(0o600)
+            file.write_text(json.dumps(fields))
+            variables["TENURE_ACCESS_FILE"] = str(file)
         if self.language in SPRING:
             command = _spring_command(SPRING[self.language], variables["DATABASE_URL"])
         else:

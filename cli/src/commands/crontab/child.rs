@@ -13,10 +13,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 use super::line::Line;
+use crate::child_variables;
 use crate::commands::run::Offer;
 use crate::connect::NamespaceArgs;
-use crate::credentials::CREDENTIAL;
-use crate::usage::is_given;
 
 /// How often the exit of a child is checked while its output has not ended.
 const CHECK_EXIT_EVERY: Duration = Duration::from_secs(1);
@@ -79,18 +78,14 @@ fn command(cluster: &NamespaceArgs, line: &Line, shell: &str) -> Command {
     let mut command = Command::new("/proc/self/exe");
     command.arg0("tenure").args(["run", "--offer-on-stdin", "--repeat", "--quiet"]);
     command.arg(format!("--cron={}", line.schedule.cron())).arg(format!("--zone={}", line.zone()));
-    command.arg(format!("--namespace={}", cluster.namespace));
     command.arg(format!("--patience={}", GoDuration::from(cluster.patience)));
     command.args(line.options.flags()).args([&line.name, "--", shell, "-c", &line.job.command]);
-    // Without the flag, the child follows the access file by itself.
-    if is_given("--endpoints") {
-        command.env("TENURE_ENDPOINTS", cluster.endpoints());
+    for (name, value) in child_variables::of(cluster, &cluster.namespace) {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
     }
-    command.envs(cluster.credentials.environment());
-    match cluster.credentials.credential() {
-        Some(secret) => command.env(CREDENTIAL, secret),
-        None => command.env_remove(CREDENTIAL),
-    };
     // Ctrl-C must reach a job only once, and `kill 0` in a job must spare the others.
     command.process_group(0).current_dir(folder(line));
     command

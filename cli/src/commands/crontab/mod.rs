@@ -38,6 +38,7 @@ struct NextRun<'a> {
 }
 
 pub(crate) fn crontab(args: &Crontab) -> Result<Exit, Failure> {
+    args.cluster.check_namespace()?;
     if let Some(zone) = &args.zone {
         server::Schedule::parse("@daily", zone)?;
     }

@@ -89,10 +89,9 @@ pub(crate) struct Claimer {
     /// The Juju unit to log in as. It is also the default holder.
     #[arg(long, default_value = "ubuntu-lite/0", value_parser = parse::any_text())]
     unit: String,
-    /// The unit's password [default: the token from --token-file, TENURE_CREDENTIAL or
-    /// TENURE_TOKEN]. Other users of this machine can see command lines. A server on another machine
-    /// gets it only with --ca. Ignored with --target
-    /// tenure.
+    /// The unit's password [default: the token from --token-file or TENURE_CREDENTIAL]. Other
+    /// users of this machine can see command lines. A server on another machine gets it only with
+    /// --ca. Ignored with --target tenure.
     #[arg(long, default_value = "", hide_default_value = true)]
     password: String,
     /// Split the holders over P processes [default: one per 8,000 holders].

@@ -43,12 +43,13 @@ const CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 /// suspended. The signals INT, TERM, HUP, QUIT, USR1 and USR2 are forwarded to the command, unless
 /// it has already received them.
 ///
-/// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE,
-/// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
-/// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE, TENURE_ACCESS_FILE and
-/// the secret TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
-/// cluster and identity. With several names, TENURE_LEASES and TENURE_TOKENS list the names and
-/// tokens, one per line.
+/// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE
+/// and TENURE_HOLDER. Present the token to the protected resource before the first read. The command
+/// also gets TENURE_ACCESS_FILE, or else TENURE_ENDPOINTS. If in use, TENURE_CA, TENURE_CERT,
+/// TENURE_KEY, TENURE_TOKEN_FILE and the secret TENURE_CREDENTIAL are set too, so
+/// `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same cluster and identity. TENURE_OVERRIDES
+/// lists the variables of flags that override the access file. With several names, TENURE_LEASES and
+/// TENURE_TOKENS list the names and tokens, one per line.
 ///
 /// The exit code is the command's, or 128 + N if signal N killed it. Otherwise it is 1 if the lease
 /// is still held at --timeout, or was revoked; 2 if the command was not found, or an enclosing run

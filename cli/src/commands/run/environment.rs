@@ -6,7 +6,7 @@ use super::args::Run;
 use super::nesting::{EnclosingGrant, HELD};
 use super::report::{LeaseRecord, Report};
 use super::tree::ProcessId;
-use crate::credentials::CREDENTIAL;
+use crate::child_variables;
 
 /// The variables to set, or to remove if the value is `None`. `marker` is that of an occurrence.
 pub(crate) fn variables(
@@ -22,7 +22,6 @@ pub(crate) fn variables(
     let variables = [
         ("TENURE_TOKEN", first.map(|lease| lease.token.to_string())),
         ("TENURE_LEASE", first.map(|lease| lease.name.clone())),
-        ("TENURE_NAMESPACE", first.map(|lease| lease.namespace.clone())),
         ("TENURE_HOLDER", first.map(|lease| lease.holder.clone())),
         ("TENURE_SLOT", first.and_then(|lease| lease.slot).map(|slot| slot.to_string())),
         ("TENURE_OCCURRENCE", report.occurrence.clone()),
@@ -30,16 +29,10 @@ pub(crate) fn variables(
         ("TENURE_TOKENS", Some(lines(leases.iter().map(|lease| lease.token)))),
         ("TENURE_LEASES", Some(lines(leases.iter().map(|lease| &lease.name)))),
         (HELD, Some(lines(grants(args, cluster, leases.iter().chain(&marker), guardian)))),
-        // A `tenure` started by the command cannot see our flags.
-        ("TENURE_ENDPOINTS", Some(args.cluster.endpoints())),
-        // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
-        // in a separate variable.
-        (CREDENTIAL, args.cluster.credentials.credential()),
     ];
-    // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
-    let paths = args.cluster.credentials.environment();
-    let paths = paths.filter_map(|(name, path)| Some((name, Some(path.to_str()?.to_owned()))));
-    variables.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), value)).collect()
+    let namespace = first.map_or(&args.cluster.namespace, |lease| &lease.namespace);
+    let connection = child_variables::of(&args.cluster, namespace);
+    variables.into_iter().chain(connection).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// All grants under which the command runs.

@@ -20,6 +20,7 @@ use crate::output::say;
 
 /// Runs the command, and reports the result. Prints its own error, which is part of the report.
 pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
+    args.cluster.check_namespace()?;
     let mut runner = Runner {
         args,
         file: args.report.as_deref().map(report::create_file).transpose()?,

@@ -49,11 +49,11 @@ fn invalid_namespace_is_an_error_and_not_the_default() {
 }
 
 #[test]
-fn credential_precedes_token_file_and_token() {
+fn credential_precedes_token_file() {
     let folder = TempDir::new().unwrap();
     let file = write(&folder, "token", "\u{feff}tenure-token-1\r\n", 0o600);
-    let variables = [(CREDENTIAL, "tenure-token-0"), (TOKEN_FILE, &file), (TOKEN, "tenure-token-2")];
-    for first in 0..3 {
+    let variables = [(CREDENTIAL, "tenure-token-0"), (TOKEN_FILE, &file)];
+    for first in 0..2 {
         let expected = Bearer::parse(&format!("tenure-token-{first}")).unwrap();
         assert_eq!(options(&variables[first..]).unwrap().token, Some(expected));
     }
@@ -137,16 +137,13 @@ fn test_server_blocks_only_other_endpoints_from_the_environment() {
 }
 
 #[test]
-fn access_file_has_the_lowest_precedence() {
+fn namespace_outlasts_a_damaged_access_file() {
     let folder = TempDir::new().unwrap();
     let text = r#"{"endpoints": ["a:1", "b:2"], "namespace": "prod", "token": "tenure-token-a"}"#;
     let path = write(&folder, "access.json", text, 0o600);
     let file = (ACCESS_FILE, path.as_str());
     let summary = |options: Options| (options.endpoints.len(), options.token.unwrap().header());
     assert_eq!(summary(options(&[file]).unwrap()), (2, "Bearer tenure-token-a".to_owned()));
-    let overridden = options(&[file, (ENDPOINTS, "c:3"), (TOKEN, "tenure-token-b")]).unwrap();
-    assert_eq!(summary(overridden), (1, "Bearer tenure-token-b".to_owned()));
-    assert_eq!(options(&[file, (NAMESPACE, "test")]).err().unwrap().variable(), ACCESS_FILE);
     fs::write(&path, "{").unwrap();
     let namespace = Environment(&|name| (name == ACCESS_FILE).then(|| path.clone().into())).namespace();
     assert_eq!(namespace.unwrap().unwrap().as_str(), "prod");

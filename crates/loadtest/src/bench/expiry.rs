@@ -34,7 +34,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::etcd_api::{self, ApiFlag, Comparison};
-use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
+use super::requests::{default_claim, expiry_lateness, granted, lateness, wait_until_free};
 use super::{
     Contender, Deployment, Figure, Report, Schedule, ServerOptions, broken, count, on_one_thread,
     on_two_threads,
@@ -177,7 +177,7 @@ impl SessionPairs {
         for (at, (holder, waiter)) in self.pairs.iter().enumerate() {
             let numbers = at * SESSION_LEASES..self.leases.min((at + 1) * SESSION_LEASES);
             let claims = numbers
-                .map(|number| Claim { ttl: within, ..Claim::new(format!("{prefix}{number}"), "holder") });
+                .map(|number| Claim { ttl: within, ..default_claim(format!("{prefix}{number}"), "holder") });
             let claims: Vec<Claim> = claims.collect();
             grants.push(granted(holder, claims.iter().cloned().map(Step::Claim).collect()).await?);
             claims.iter().for_each(|claim| drop(waits.spawn(wait_until_free(waiter.clone(), claim.clone()))));
@@ -201,7 +201,7 @@ impl SessionPairs {
         let mut waits = JoinSet::new();
         for number in 0..ALONE {
             let name = format!("{}{run}/alone/{number}", self.prefix);
-            let claim = Claim { ttl: ALONE_TTL, ..Claim::new(name, "holder") };
+            let claim = Claim { ttl: ALONE_TTL, ..default_claim(name, "holder") };
             let asked = Instant::now();
             holder.claim(claim.clone()).await.map_err(broken)?;
             waits.spawn(expiry_lateness(waiter.clone(), claim, asked + ALONE_TTL));

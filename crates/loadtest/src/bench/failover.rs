@@ -45,7 +45,7 @@ use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
 use super::etcd_api::{self, ApiFlag, Comparison};
-use super::requests::{expiry_lateness, granted};
+use super::requests::{default_claim, expiry_lateness, granted};
 use super::waiters::{HOME_AFTER, WaiterPool};
 use super::{Contender, Figure, Report, Schedule, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
@@ -288,7 +288,7 @@ impl Fleet {
         for first in (0..leases).step_by(SESSION_LEASES) {
             let options = Options { home_after: HOME_AFTER, ..connector.options(extenders.len(), TIMEOUT) };
             let session = Session::connect(options).await.map_err(broken)?;
-            let claim = |number| Claim { ttl: TTL, ..Claim::new(lease(number), "holder") };
+            let claim = |number| Claim { ttl: TTL, ..default_claim(lease(number), "holder") };
             let steps = (first..leases.min(first + SESSION_LEASES)).map(|number| Step::Claim(claim(number)));
             let grants = granted(&session, steps.collect()).await?;
             extenders.push(Extender::start(session, grants));
@@ -301,7 +301,7 @@ impl Fleet {
         let [holder, .., waiter] = self.extenders.as_slice() else {
             return Err(RunError::Invalid("at least two sessions are needed: use more --leases".into()));
         };
-        let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
+        let claim = Claim { ttl: SHORT, ..default_claim(format!("bench/short/{run}"), "holder") };
         let deadline = Instant::now() + SHORT;
         holder.session.claim(claim.clone()).await.map_err(broken)?;
         Ok(tokio::spawn(expiry_lateness(waiter.session.clone(), claim, deadline)))

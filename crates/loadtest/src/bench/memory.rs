@@ -29,7 +29,7 @@ use tokio::time::sleep;
 
 use super::agents::Agents;
 use super::cost::Cost;
-use super::requests::{claim_all, count_held, padded_claims, wait};
+use super::requests::{claim_all, count_held, default_claim, padded_claims, wait};
 use super::{
     CONCURRENCY, Deployment, Figure, Figures, Protocol, Report, ServerOptions, broken, count, on_one_thread,
     raise_file_limit,
@@ -97,7 +97,7 @@ async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunE
     let connector = &deployment.connector;
     let prefix = super::prefix("memory");
     let owner = connector.session(0, WITHIN).await?;
-    let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
+    let wanted = Claim { ttl: TTL, ..default_claim(format!("{prefix}wanted"), "owner") };
     owner.claim(wanted.clone()).await.map_err(broken)?;
     let mut clients = match deployment.protocol {
         Protocol::Session | Protocol::Etcd => {

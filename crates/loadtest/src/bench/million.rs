@@ -34,7 +34,7 @@ use tokio::time::sleep;
 
 use super::cluster::Cluster;
 use super::cost::Cost;
-use super::requests::{claim_all, count_held, granted, padded_claims};
+use super::requests::{claim_all, count_held, default_claim, granted, padded_claims};
 use super::{Figure, Figures, Report, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
@@ -285,7 +285,7 @@ async fn fill_log(connector: &Connector, cluster: &Cluster) -> Result<usize, Run
     while seen.len() < wanted {
         let claims = (0..FILLER_STEPS).map(|number| {
             let (name, value) = (format!("filler/{number}"), Some("x".repeat(FILLER_VALUE)));
-            Step::Claim(Claim { ttl: PROBE_TTL, value, ..Claim::new(name, "filler") })
+            Step::Claim(Claim { ttl: PROBE_TTL, value, ..default_claim(name, "filler") })
         });
         let grants = granted(&session, claims.collect()).await?;
         session.bulk(grants.into_iter().map(Step::Release).collect()).await.map_err(broken)?;

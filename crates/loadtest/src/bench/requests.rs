@@ -82,7 +82,13 @@ pub(super) async fn claim_all(
 
 /// Generates `count` claims with names and holders of 32 bytes.
 pub(super) fn padded_claims(group: &str, count: usize, ttl: Duration) -> impl Iterator<Item = Claim> {
-    (0..count).map(move |n| Claim { ttl, ..Claim::new(format!("{group:0>12}{n:020}"), format!("{n:032}")) })
+    (0..count)
+        .map(move |n| Claim { ttl, ..default_claim(format!("{group:0>12}{n:020}"), format!("{n:032}")) })
+}
+
+/// Like [`Claim::new`], but ignores the environment: benchmarks read the namespace `default`.
+pub(super) fn default_claim(name: impl Into<String>, holder: impl Into<String>) -> Claim {
+    Claim { namespace: api::NAMESPACE_DEFAULT.to_owned(), ..Claim::new(name, holder) }
 }
 
 /// Counts the held leases of the default namespace.

@@ -8,7 +8,7 @@ use api::wire::{Held, List};
 use tenure_client::{Claim, Grant, Session, Step, StepOutput};
 
 use super::closed_loop::{Holder, Service};
-use super::requests::claim_all;
+use super::requests::{claim_all, default_claim};
 use super::{Deployment, broken};
 use crate::RunError;
 use crate::connector::Connector;
@@ -120,7 +120,7 @@ pub(super) struct TenureHolder {
 
 impl TenureHolder {
     fn new_claim(&self, name: String) -> Claim {
-        Claim { ttl: self.ttl, ..Claim::new(name, self.holder.as_str()) }
+        Claim { ttl: self.ttl, ..default_claim(name, self.holder.as_str()) }
     }
 
     /// Extends up to `count` leases in one frame, starting at index `first`.

@@ -99,7 +99,10 @@ impl WaiterPool {
             ..self.connector.options_with_deadline(number, self.time_limit)
         };
         let session = Session::connect(options).await.map_err(broken)?;
-        let acquire = Acquire::new(lease.clone(), format!("waiter-{number}"));
+        let acquire = Acquire {
+            namespace: api::NAMESPACE_DEFAULT.to_owned(),
+            ..Acquire::new(lease.clone(), format!("waiter-{number}"))
+        };
         let (waiting, granted) = (session.clone(), Arc::clone(&self.granted));
         let task = tokio::spawn(async move {
             if waiting.acquire(acquire).await.is_ok() {

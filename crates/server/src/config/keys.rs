@@ -1,7 +1,7 @@
 //! The table of all settings. The parser, `--print-config` and `docs/reference/configuration.md` use it.
 
 /// The variables that clients read.
-const CLIENT_VARIABLES: [&str; 10] = [
+const CLIENT_VARIABLES: [&str; 11] = [
     "TENURE_ACCESS_FILE",
     "TENURE_CA",
     "TENURE_CERT",
@@ -10,6 +10,7 @@ const CLIENT_VARIABLES: [&str; 10] = [
     "TENURE_HOLDER",
     "TENURE_KEY",
     "TENURE_NAMESPACE",
+    "TENURE_OVERRIDES",
     "TENURE_TOKEN",
     "TENURE_TOKEN_FILE",
 ];
@@ -220,19 +221,12 @@ pub(super) fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(Strin
         all.filter_map(|name| name.strip_prefix("TENURE_"))
     };
     names.filter(|name| !known().any(|known| name.strip_prefix("TENURE_") == Some(known))).find_map(|name| {
-        let word = name.strip_prefix("TENURE_").filter(|_| !is_service_link(&name))?;
+        let word = name.strip_prefix("TENURE_").filter(|_| !input::variables::is_service_link(&name))?;
         // Users may guess this variable's name from the flag `--store`.
         let meant = if word == "STORE" { "STORE_URL" } else { nearest(word, known())? };
         let meant = format!("TENURE_{meant}");
         Some((name, meant))
     })
-}
-
-/// Whether Kubernetes sets such a variable for a service: `NAME_SERVICE_HOST`, `NAME_SERVICE_PORT`,
-/// `NAME_PORT`, or one of the last two with a suffix. For the service `tenure-store`,
-/// `TENURE_STORE_PORT` would look like a misspelling of `TENURE_STORE_URL`.
-fn is_service_link(name: &str) -> bool {
-    name.ends_with("_SERVICE_HOST") || name.split('_').any(|word| word == "PORT")
 }
 
 /// The known word that is most similar to `word`, if one is close enough.
@@ -251,7 +245,7 @@ mod tests {
     #[test]
     fn clients_take_no_setting_for_a_misspelling() {
         for name in KEYS.iter().map(Setting::env) {
-            assert_eq!(input::variables::name_warning(&name), None, "{name}");
+            assert!(!input::variables::is_misspelt_namespace(&name), "{name}");
         }
     }
 

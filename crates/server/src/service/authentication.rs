@@ -68,7 +68,7 @@ pub(crate) fn refused_credential(why: &AuthFailure) -> Problem {
     match why {
         AuthFailure::CertificateExpired => {
             let message = "the client's certificate has expired by this member's clock, and no token was sent: use a new \
-                 certificate or a token (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
+                 certificate or a token (--token-file, TENURE_CREDENTIAL, or Authorization: Bearer)";
             Problem::new(Code::Unauthenticated, message)
         }
         AuthFailure::Unbound(cause @ Mismatch::Matches { .. }) => {
@@ -94,7 +94,7 @@ pub(crate) fn ended_credential(source: Source) -> Problem {
 
 /// The uniform error for a failed authentication.
 pub(crate) fn unauthenticated() -> Problem {
-    let message = "authentication required: send a valid token (--token-file, TENURE_TOKEN, or Authorization: \
+    let message = "authentication required: send a valid token (--token-file, TENURE_CREDENTIAL, or Authorization: \
          Bearer) or client certificate; the cause is in the member's audit log";
     Problem::new(Code::Unauthenticated, message)
 }

@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 use tenure_client::{Claim, Grant, Options, Session};
 use tokio::time::{sleep, timeout};
 
+use crate::bench::requests::default_claim;
 use crate::connector::Connector;
 use crate::etcd::client::{self as etcd, ClaimOutcome, KeepAlive};
 use crate::{RunError, broken};
@@ -41,7 +42,7 @@ impl Client for Session {
     }
 
     async fn claim(&self, name: &str, ttl: Duration, within: Duration) -> Result<Grant, RunError> {
-        self.with_deadline(within).claim(Claim { ttl, ..Claim::new(name, HOLDER) }).await.map_err(broken)
+        self.with_deadline(within).claim(Claim { ttl, ..default_claim(name, HOLDER) }).await.map_err(broken)
     }
 
     async fn extend(&self, grant: &mut Grant) -> Result<(), RunError> {

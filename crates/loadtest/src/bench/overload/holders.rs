@@ -14,7 +14,7 @@ use tokio::time::timeout_at;
 
 use super::Overload;
 use crate::RunError;
-use crate::bench::requests::claim_all;
+use crate::bench::requests::{claim_all, default_claim};
 use crate::bench::{broken, on_one_thread};
 use crate::connector::Connector;
 
@@ -96,7 +96,7 @@ async fn keep(
         let names =
             (number..overload.leases).step_by(overload.holders).map(|lease| format!("{prefix}{lease}"));
         let extends = session.with_deadline(ttl);
-        let claims = names.map(|name| Claim { ttl, ..Claim::new(name, "keeper") });
+        let claims = names.map(|name| Claim { ttl, ..default_claim(name, "keeper") });
         for grant in claim_all(&session, claims, FRAME_STEPS).await? {
             loops.spawn_local(extend(extends.clone(), grant, ttl, Rc::clone(&results), stop.clone()));
         }

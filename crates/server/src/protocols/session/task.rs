@@ -36,7 +36,7 @@ const EVENTS_PER_FRAME: usize = 256;
 
 /// The go-away reason when the session's bearer token expires or is revoked.
 const TOKEN_ENDED: &str = "the token of this session is no longer valid: it was revoked or has expired; use a valid one \
-     (--token-file, TENURE_TOKEN), which an operator can create with `tenure token create`";
+     (--token-file, TENURE_CREDENTIAL), which an operator can create with `tenure token create`";
 const CERTIFICATE_ENDED: &str =
     "the certificate of this session is no longer valid: it has expired; reconnect with a renewed one";
 

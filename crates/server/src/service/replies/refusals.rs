@@ -300,6 +300,6 @@ fn grant_label(request: &LeaseRequest) -> String {
 /// proven that it has the token, so it may learn the cause.
 pub(in crate::service) fn token_revoked() -> Problem {
     let message = "the token was revoked. Nothing was done; get a new token from an operator, and send it \
-         (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
+         (--token-file, TENURE_CREDENTIAL, or Authorization: Bearer)";
     Problem::new(Code::Unauthenticated, message)
 }

@@ -144,6 +144,7 @@ pub(super) fn operator_env(folder: &Path, operator: &str, endpoints: &str, has_t
     };
     format!(
         "# Endpoints and credentials. After `. operator.env`, tenure needs no flags. Made by `tenure init`.\n\
+         unset TENURE_ACCESS_FILE\n\
          # Separate several endpoints with commas. If one does not respond, the next is tried.\n\
          {ENDPOINTS}{endpoints}\n\
          export TENURE_CA={}\n\
