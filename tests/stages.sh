@@ -120,7 +120,7 @@ ignore 'pages python go node java' dashboard monitoring questions
 
 # Aliases for tests that the parts above include.
 part python "$py" 'tests/pytest clients/python/tests'
-part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,schedules,order,silence,members,secrets,addresses,balancers}.py -m "not slow"'
+part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,schedules,order,silence,members,secrets,variables,addresses,balancers}.py -m "not slow"'
 part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tables}.py'
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'

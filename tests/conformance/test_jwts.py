@@ -248,7 +248,7 @@ async def test_every_source_accepts_a_jwt(site: Site, driver: Driver) -> None:
         file = case.folder / "access.json"
         file.touch(0o600)
         file.write_text(json.dumps({"endpoints": [url], "token": jwt}))
-        sources = {"TENURE_CREDENTIAL": jwt, "TENURE_TOKEN": jwt, "TENURE_ACCESS_FILE": str(file)}
+        sources = {"TENURE_CREDENTIAL": jwt, "TENURE_ACCESS_FILE": str(file)}
         for variable, value in sources.items():
             client = await case.new_client(url, **{variable: value})
             await client.take(name=f"{app}/{variable}")

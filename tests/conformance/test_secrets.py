@@ -121,20 +121,20 @@ class Program:
             self.write(variable, edit)
 
     async def expect_grant(self) -> None:
-        assert await self._acquires(), "valid settings were refused"
+        assert await self._acquires("60s"), "valid settings were refused"
         self._expect_no_secret()
 
     async def expect_error(self, setting: str, text: str = "") -> None:
-        assert not await self._acquires(), "invalid settings were accepted"
+        assert not await self._acquires("1s"), "invalid settings were accepted"
         assert not self._relay.connections, "the program connected before its error"
         assert setting in self.output, "the error does not name the setting"
         assert text in self.output
         self._expect_no_secret()
 
-    async def _acquires(self) -> bool:
+    async def _acquires(self, patience: str) -> bool:
         name = self._case.folder.name
         if self._driver is COMMAND:
-            words = ("claim", name, "--holder=a", "--patience=60s")
+            words = ("claim", name, "--holder=a", f"--patience={patience}")
             variables = self.variables | {"TENURE_ENDPOINTS": self._endpoint}
             async with Starting():
                 done = await asyncio.to_thread(attempt_tenure, *words, env=variables)
@@ -251,16 +251,3 @@ async def test_secret_in_place_of_a_path(
             program.write_pem()
         program.variables[variable] = VALUES[value](program.contents[variable]).decode()
         await program.expect_error(variable, "a file's path")
-
-
-@overlap(2)
-@each_program
-async def test_only_a_misspelled_namespace_is_reported(driver: Driver, tenure: Tenure) -> None:
-    ignored = ("TENURE_TOKENFILE", "TENURE_ACESS_FILE", "TENUER_NAMESPACE", "tenure_holder")
-    async with start_program(driver, tenure) as program:
-        program.write("TENURE_TOKEN_FILE")
-        program.variables |= dict.fromkeys(("TENURE_NS", *ignored), PASSWORD)
-        await program.expect_grant()
-        [warning] = [line for line in program.output.splitlines() if "TENURE_NS" in line]
-        assert "TENURE_NAMESPACE" in warning
-        assert not [name for name in ignored if name in program.output]

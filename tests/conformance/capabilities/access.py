@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 from ..fake.table import Json
-from .credentials import expect_no_disruption, with_certificate
+from .credentials import expect_no_disruption
 from .environment import new_token, token_id
 from .trial import Caller, Trial, row, until
 
@@ -74,22 +74,6 @@ async def access_file_can_be_a_pipe(trial: Trial) -> None:
 
 
 @row("connect")
-async def access_file_has_the_lowest_precedence(trial: Trial) -> None:
-    server = trial.secured
-    fields = await new_fields(trial) | {"endpoints": [trial.home.endpoint], "ca": wrong_ca(trial)}
-    await server.token("revoke", await token_id(trial))
-    common = {"TENURE_ACCESS_FILE": str(write(trial, fields)), "TENURE_CA": str(server.tenure.ca)}
-    token = server.tenure.token_file.read_text().strip()
-    for credential in (
-        {"TENURE_CREDENTIAL": token},
-        {"TENURE_TOKEN_FILE": str(server.tenure.token_file)},
-        {"TENURE_TOKEN": token},
-        with_certificate(trial, server.folder / "operator/admin.crt"),
-    ):
-        await expect_grant(trial, await trial.new_client(server.endpoint, **common | credential))
-
-
-@row("connect")
 async def access_file_needs_no_ca_or_namespace(trial: Trial) -> None:
     fields = await new_fields(trial) | {"endpoints": [trial.home.endpoint], "namespace": None}
     for namespace, ca in {"without-ca": None, "unused-ca": fields["ca"]}.items():
@@ -117,6 +101,7 @@ async def access_file_errors_quote_no_content(trial: Trial) -> None:
         ("token", "s3cret word"),
         ("namespace", ""),
         ("namespace", "s3cret "),
+        ("namespace", "${STAGE}"),
         ("ca", ["s3cret"]),
         ("ca", "-----BEGIN s3cret-----!-----END s3cret-----"),
     ]
