@@ -238,8 +238,14 @@ def test_name_outside_the_token_is_refused_at_the_start(stack: contextlib.ExitSt
         (line("a", "@daily", "stranger /usr/bin/env"), '"stranger" seems to be a user'),
         ("CRON_TZ=Mars\n" + line("a", "@daily", "true"), "line 3: the time zone"),
         ("@daily true\n" * 5_001, "has 5001 jobs, and the limit is 5000"),
+        ("TENURE_NAMESPACE=prod\n" + line("a", "@daily", "true"), 'line 3: "TENURE_NAMESPACE"'),
+        ("TENURE_ACCESS_FILE=/a\n" + line("a", "@daily", "true"), 'line 3: "TENURE_ACCESS_FILE"'),
+        (
+            line("a", "@daily", "flock -n /run/a dump") + line("b", "@daily", "flock /run/a trim"),
+            'line 4: line 2 locks "/run/a" too',
+        ),
     ],
-    ids=range(10),
+    ids=range(13),
 )
 def test_bad_file_is_refused(stack: contextlib.ExitStack, text: str, cause: str) -> None:
     file = new_folder(stack) / "crontab"
@@ -254,14 +260,12 @@ def test_wrapper_that_this_machine_lacks_is_no_user(stack: contextlib.ExitStack)
     assert run_tenure("crontab", file, "--zone=UTC", "--check").startswith("rotate\t3\t")
 
 
-@pytest.mark.parametrize(
-    ("command", "warns"), [("cd /; /usr/bin/flock -n /run/a dump", True), ("flocks.sh", False)]
-)
-def test_flock_causes_a_warning(stack: contextlib.ExitStack, command: str, warns: bool) -> None:
+def test_own_locks_and_repeated_settings_are_accepted(stack: contextlib.ExitStack) -> None:
     file = new_folder(stack) / "crontab"
-    file.write_text(line("dump", "@daily", command))
-    result = attempt_tenure("crontab", file, "--zone=UTC", "--check")
-    assert (result.returncode, "flock locks only one machine" in result.stderr) == (0, warns)
+    lines = [line(name, "@daily", f"/usr/bin/flock -n /run/{name} dump") for name in "ab"]
+    file.write_text("TENURE_NAMESPACE=prod\n" + "".join(lines))
+    result = attempt_tenure("crontab", file, "--zone=UTC", "--check", "--namespace=prod")
+    assert (result.returncode, result.stderr) == (0, "")
 
 
 def test_names_are_added_to_one_users_lines(stack: contextlib.ExitStack) -> None:

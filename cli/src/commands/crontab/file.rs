@@ -6,7 +6,7 @@ use crontab::{Fault, Job};
 
 use super::args::Crontab;
 use super::line::Line;
-use super::users;
+use super::{hazards, users};
 use crate::exit::{Failure, quoted};
 use crate::output::say;
 
@@ -63,6 +63,7 @@ pub(super) fn lines(args: &Crontab, bytes: &[u8]) -> Result<Vec<Line>, Failure> 
             "{path} has {count} jobs, and the limit is {JOBS_MAX}; split it"
         )));
     }
+    faults.extend(hazards::find(args, &jobs));
     let mut lines = Vec::new();
     let mut numbers = BTreeMap::new();
     for job in jobs {
@@ -114,14 +115,6 @@ pub(super) fn refuse(args: &Crontab, mut faults: Vec<Fault>) -> Result<(), Failu
 /// What cron on one machine would do differently with this line.
 fn notices(line: &Line) -> Vec<String> {
     let mut notices = Vec::new();
-    let mut words = line.job.command.split(|it: char| it.is_whitespace() || "/;&|(".contains(it));
-    if words.any(|word| word == "flock") {
-        notices.push(
-            "warning: flock locks only one machine. A line never overlaps itself. If several lines share a \
-             lock file, give them one lease instead, as in `tenure run cron/database -- COMMAND`"
-                .to_owned(),
-        );
-    }
     for (name, _) in line.job.variables.iter().filter(|(_, value)| !value.is_empty()) {
         match name.as_str() {
             "MAILTO" => notices.push(
@@ -130,9 +123,6 @@ fn notices(line: &Line) -> Vec<String> {
                     .to_owned(),
             ),
             "CRON_TZ" => notices.push(format!("CRON_TZ sets the zone {}; Debian's cron ignores it", line.zone())),
-            _ if name.starts_with("TENURE_") => notices.push(format!(
-                "warning: {name} in the file does not configure this command; set it in the command's environment"
-            )),
             _ => {}
         }
     }

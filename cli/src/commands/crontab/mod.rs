@@ -12,6 +12,7 @@
 mod args;
 mod child;
 mod file;
+mod hazards;
 mod line;
 mod options;
 mod reloads;
