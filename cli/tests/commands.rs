@@ -285,8 +285,9 @@ fn spellings_of_other_tools_work() {
 #[test]
 fn unexpanded_namespace_can_be_read_but_takes_no_lease() {
     let node = Server::start();
-    for command in ["claim a", "acquire a", "run a -c true", "crontab missing"] {
-        let words = Vec::from_iter(command.split(' ').chain(["-n", "${STAGE}"]));
+    let sidecar = "serve --store postgres://127.0.0.1:1/a --app a --access-file a.json";
+    for command in ["claim a", "acquire a", "run a -c true", "crontab missing", sidecar] {
+        let words = Vec::from_iter(command.split(' ').chain(["--namespace", "${STAGE}"]));
         assert!(node.fails(&words, 2).contains("unexpanded variable"), "{command}");
     }
     assert_eq!(node.done(&["count", "-n", "${STAGE}"]), "0\n");

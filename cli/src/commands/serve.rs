@@ -151,6 +151,8 @@ fn sidecar(args: &Serve) -> Result<Option<Sidecar>, Failure> {
         }
         (None, None) => api::NAMESPACE_DEFAULT.to_owned(),
     };
+    input::variables::check_namespace(&namespace)
+        .map_err(|fault| Failure::usage(format!("the namespace {fault}")))?;
     Ok(Some(Sidecar { app, namespace, leases: args.leases.clone(), access_file }))
 }
 
