@@ -64,6 +64,7 @@ impl ClaimArgs {
             ttl_ms: Some(self.ttl.as_millis() as u64),
             value: self.value.clone(),
             deadline_ms: None,
+            manual: true,
         }
     }
 }

@@ -36,8 +36,7 @@ pub(crate) async fn explain_timeout(
     (session, namespace, name): (&Session, &str, &str),
     goal: &str,
 ) -> Failure {
-    let Some(problem) = failure.problem.as_ref().filter(|problem| problem.code == api::wire::Code::StillHeld)
-    else {
+    let Some(problem) = failure.problem.as_ref().filter(|problem| is_plain_timeout(problem)) else {
         return failure;
     };
     let held_by = problem.holder.as_ref().map(|holder| format!("; it is held by {}", quoted(holder)));
@@ -50,9 +49,16 @@ pub(crate) async fn explain_timeout(
     with_pins(failure.with_message(message), session, namespace, name).await
 }
 
+/// Whether a call has timed out behind a holder. The server's own message names any other cause: the
+/// pool's size, or a pause of new grants.
+fn is_plain_timeout(problem: &api::wire::Problem) -> bool {
+    let is_paused = problem.holder.is_none() && problem.remaining_ms.is_some();
+    problem.code == api::wire::Code::StillHeld && problem.field.is_none() && !is_paused
+}
+
 /// Like [`explain_timeout`], for a pool.
 pub(crate) fn explain_pool_timeout(failure: Failure, namespace: &str, pool: &str, slots: u32) -> Failure {
-    if failure.code != api::wire::Code::StillHeld.as_str() {
+    if !failure.problem.as_ref().is_some_and(|problem| is_plain_timeout(problem)) {
         return failure;
     }
     failure.with_message(format!(

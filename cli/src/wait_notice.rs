@@ -29,6 +29,7 @@ pub(crate) enum Notice {
 pub(crate) async fn with_notice<T>(
     wait: impl Future<Output = T>,
     (session, namespace, names): (&Session, &str, &[String]),
+    slots: Option<u32>,
     own: Option<&str>,
     text: impl FnOnce(&Lease) -> String,
 ) -> (T, Notice) {
@@ -37,7 +38,7 @@ pub(crate) async fn with_notice<T>(
     loop {
         let read = async {
             sleep(POLL_INTERVAL).await;
-            taken_leases(session, namespace, names).await
+            taken_leases(session, namespace, names, slots).await
         };
         let taken = tokio::select! {
             biased;
@@ -55,15 +56,30 @@ pub(crate) async fn with_notice<T>(
     }
 }
 
-/// Reads the leases, and returns those that are held or in cooldown, in name order.
-async fn taken_leases(session: &Session, namespace: &str, names: &[String]) -> Vec<Lease> {
+/// Reads the leases, and returns those that cannot be granted now, in name order.
+async fn taken_leases(
+    session: &Session,
+    namespace: &str,
+    names: &[String],
+    slots: Option<u32>,
+) -> Vec<Lease> {
     let mut leases = Vec::new();
     for name in names {
         leases.extend(session.get(namespace, name).await);
     }
-    leases.retain(|lease| lease.held.is_some() || lease.cooldown.is_some());
+    leases.retain(|lease| {
+        lease.held.is_some()
+            || lease.cooldown.is_some()
+            || lease.grants_paused_ms.is_some()
+            || other_size(lease, slots).is_some()
+    });
     leases.sort_by(|a, b| a.name.cmp(&b.name));
     leases
+}
+
+/// The size of the lease's pool, if the caller gives it another.
+fn other_size(lease: &Lease, slots: Option<u32>) -> Option<u32> {
+    lease.pool_size.filter(|size| slots.is_some_and(|slots| slots != *size))
 }
 
 /// The lease to read during a wait: `name` itself, or a pool's last slot, which is granted last.
@@ -75,6 +91,10 @@ pub(crate) fn lease_to_read(name: &str, slots: Option<u32>) -> String {
 pub(crate) fn describe_queue(lease: &Lease, slots: Option<u32>) -> String {
     let (name, holder) = (quoted(&lease.name), describe_holder(lease));
     match slots {
+        Some(slots) if let Some(size) = other_size(lease, Some(slots)) => format!(
+            "waiting, because the pool is in use with {size} slots. A caller with {slots} gets none until those \
+             callers have stopped; give every caller the same --slots"
+        ),
         Some(slots) => format!("waiting in the queue for a slot in a pool of {slots}: {name} is {holder}"),
         None => format!("waiting in the queue for {name}: {holder}"),
     }
@@ -102,6 +122,12 @@ pub(crate) fn describe_holder(lease: &Lease) -> String {
             };
             format!("in cooldown: {admitted} may claim it for {}", format_seconds(cooldown.remaining_ms))
         }
-        (None, None) => "free".to_owned(),
+        (None, None) => match lease.grants_paused_ms {
+            Some(left) => format!(
+                "not known to be held, but new grants are paused for {} after a possible loss of data",
+                format_seconds(left)
+            ),
+            None => "free".to_owned(),
+        },
     }
 }

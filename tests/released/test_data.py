@@ -171,6 +171,8 @@ def test_backup_is_restored(
             member.ask(f"/v1/leases/{lease['namespace']}/{lease['name']}")["last_end"]["why"]
             == "restored"
         )
+    assert refusal(member, "new") == "cooldown", "the backup may lack a grant"
+    assert member.http("POST", "/v1/resume-grants", {})[0] == 204
     assert refusal(member, "db/primary") == refusal(member, HELD_TWICE[0]) == "cooldown"
     assert_done(release, member)
     granted = member.ask("/v1/claim", {"name": "new", "holder": "h"})

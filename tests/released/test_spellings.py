@@ -131,6 +131,7 @@ def test_restored_names_stay_blocked_in_postgresql(stack: contextlib.ExitStack) 
     member.wait_until_serving()
     names = [(it["namespace"], it["name"]) for it in composed(folder)["leases"]]
     assert [(it["namespace"], it["name"]) for it in all_leases(member)] == names
+    assert member.http("POST", "/v1/resume-grants", {})[0] == 204
     status, refused = member.http("POST", "/v1/claim", {"name": "caf\u00e9/999", "holder": "other"})
     assert (status, refused["error"]["code"]) == (409, "cooldown")
     member.ask("/v1/claim", {"name": "new", "holder": "h"})

@@ -12,7 +12,7 @@ use super::lease_commands::{millis, print_grant, send_claim};
 use crate::claim_args::ClaimArgs;
 use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::{JsonFlag, say};
+use crate::output::JsonFlag;
 use crate::parse;
 use crate::signals::run_interruptible;
 use crate::still_held::{explain_pool_timeout, explain_timeout};
@@ -79,6 +79,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         timeout_ms: timeout.map(millis),
         standby: None,
         direct: None,
+        manual: true,
     };
     let deadline = match timeout {
         Some(Duration::ZERO) => args.cluster.patience,
@@ -91,7 +92,8 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         Some(_) => describe_queue(lease, args.slots),
         None => format!("waiting in the queue for {}\n{}", quoted(&args.name), describe_holder(lease)),
     };
-    let (reply, _) = with_notice(call, (&session, namespace, &watched), Some(&identity.holder), text).await;
+    let (reply, _) =
+        with_notice(call, (&session, namespace, &watched), args.slots, Some(&identity.holder), text).await;
     let reply = match reply {
         // With `--instance`, the session does not confirm the grant automatically. Confirm it here,
         // before the confirmation timeout.
@@ -105,30 +107,12 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         _ => unknown_outcome::with_remedy(error, &args.cluster, names, &identity),
     });
     match (reply, args.slots) {
-        (Ok(reply), None) => Ok(reply),
-        (Ok(reply), Some(slots)) => {
-            warn_of_larger_pool(args, &session, slots).await;
-            Ok(reply)
-        }
+        (Ok(reply), _) => Ok(reply),
         (Err(failure), Some(slots)) => Err(explain_pool_timeout(failure, namespace, &args.name, slots)),
         (Err(failure), None) => {
             Err(explain_timeout(failure, (&session, namespace, &args.name), "acquired within --timeout")
                 .await)
         }
-    }
-}
-
-/// Warns if `NAME/slots` is held, which means that another client uses a larger pool. The read has
-/// a short timeout, because the grant's ttl is already running.
-async fn warn_of_larger_pool(args: &Acquire, session: &Session, slots: u32) {
-    let session = session.with_deadline(args.cluster.patience.min(args.request.ttl / 4));
-    let beyond = format!("{}/{slots}", args.name);
-    if session.get(&args.cluster.namespace, &beyond).await.is_ok_and(|lease| lease.held.is_some()) {
-        say(format!(
-            "warning: {} is held, so another client uses this pool with more than {slots} slots; give \
-             every client the same --slots",
-            quoted(&beyond)
-        ));
     }
 }
 

@@ -61,6 +61,9 @@ pub(crate) struct Extend {
 }
 
 /// Release a lease so that another holder can claim it, and print the ended grant's token.
+///
+/// The grant must come from `tenure claim` or `tenure acquire`, unless you give its --instance. To
+/// take a lease from a running program, use `tenure revoke`.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The lease's name.
@@ -107,10 +110,29 @@ pub(crate) async fn send_claim(
     let call = if names.len() == 1 {
         Call::Claim(claim)
     } else {
-        let api::wire::Claim { namespace, name: _, holder, instance, seq, ttl_ms, value, deadline_ms } =
-            claim;
+        let api::wire::Claim {
+            namespace,
+            name: _,
+            holder,
+            instance,
+            seq,
+            ttl_ms,
+            value,
+            deadline_ms,
+            manual,
+        } = claim;
         let names = names.to_vec();
-        Call::ClaimAll(ClaimAll { namespace, names, holder, instance, seq, ttl_ms, value, deadline_ms })
+        Call::ClaimAll(ClaimAll {
+            namespace,
+            names,
+            holder,
+            instance,
+            seq,
+            ttl_ms,
+            value,
+            deadline_ms,
+            manual,
+        })
     };
     let failure = match session.execute(call, cluster.patience).await {
         Ok(Reply::Blocked(blocked)) => Failure { lease: Some(blocked.name), ..blocked.problem.into() },

@@ -118,6 +118,15 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
+    /// Let the cluster make new grants again, before its minute of caution has passed.
+    ///
+    /// After a restore, a recovery or a failover of PostgreSQL, the cluster may have forgotten a
+    /// holder, so it makes no new grant for a minute. Use this only if you know that nothing was
+    /// lost, or that all earlier holders have stopped.
+    ResumeGrants {
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
     /// Finish an upgrade now, and enable the features of this release. This cannot be undone.
     ///
     /// The cluster does that by itself once all members have run this release for five minutes,
@@ -137,6 +146,7 @@ impl Members {
         match &self.command {
             Command::List { admin, .. }
             | Command::Invite(Invite { admin, .. })
+            | Command::ResumeGrants { admin }
             | Command::Upgrade { admin, .. } => (admin, None),
             Command::Add { id, address, admin } => {
                 (admin, Some(MemberChange::Add { id: *id, address: address.clone() }))
@@ -164,6 +174,20 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     }
     if let Command::Upgrade { yes, .. } = args.command {
         return upgrade(admin, yes);
+    }
+    if let Command::ResumeGrants { .. } = args.command {
+        let call = Call::ResumeGrants(api::wire::ResumeGrants::default());
+        admin.cluster.call_with_remedy(call, ". It is safe to repeat this command")?;
+        let output = serde_json::json!({"grants_paused": false});
+        let rows = [vec!["resumed".to_owned()]];
+        crate::output::print_done(
+            admin.json.format(),
+            &["GRANTS"],
+            &rows,
+            &output,
+            "new grants were resumed",
+        )?;
+        return Ok(Exit::Done);
     }
     let stale = matches!(args.command, Command::List { stale: true, .. });
     let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });

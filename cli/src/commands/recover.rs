@@ -24,9 +24,8 @@ const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "LAST ENTRY", "HELD", "NE
 /// highest last entry. First stop all members of the old cluster permanently.
 ///
 /// The new cluster has a new id, so old members cannot join it. Its fencing tokens are higher than
-/// all earlier ones. Every grant known to the survivor lasts at least its full ttl from now. A
-/// lease unknown to the survivor can be claimed at once, even if its old holder is still acting;
-/// only the fencing token protects the resource then. The keys of etcd's clients are kept. Their
+/// all earlier ones. Every grant known to the survivor lasts at least its full ttl from now. It may
+/// not know every holder, so the new cluster makes no new grant in its first minute. The keys of etcd's clients are kept. Their
 /// revision jumps ahead, so earlier watches end as compacted.
 ///
 /// Columns: DATA (the new folder); CLUSTER (the new id); MEMBER; LAST ENTRY (TERM/INDEX in the old
@@ -104,6 +103,7 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
         output.last_index,
         args.destination.start_command(&beginning)
     ));
+    say(super::restore::PAUSE_NOTICE);
     if old.has_lost_data {
         say("warning: this member was caught with lost data, so leases that are still held may be free in \
              the new cluster. If another member's folder is left, recover from that one instead");

@@ -18,6 +18,9 @@ use crate::parse;
 
 const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "ENDED", "UNCLAIMABLE", "NEXT TOKEN"];
 
+pub(super) const PAUSE_NOTICE: &str = "the new cluster makes no new grant in its first minute, because it may \
+     not know every holder. If all earlier holders have stopped, end that with `tenure members resume-grants`";
+
 /// Create a new cluster from a backup.
 ///
 /// First stop all members of the old cluster permanently. A backup of either store can be restored
@@ -30,7 +33,7 @@ const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "ENDED", "UNCLAIMABLE", "
 /// The new cluster has a new id, and its fencing tokens are higher than all earlier ones. Every
 /// grant in the backup ends with the cause "restored". Its holder may still be acting, so the lease
 /// cannot be claimed until the grant's full ttl has passed on the new cluster. Leases claimed after
-/// the backup have no such protection. Pins, settings and history are kept.
+/// the backup are unknown, so the new cluster makes no grant at all in its first minute. Pins, settings and history are kept.
 ///
 /// The keys of etcd's clients are kept too. A grant that has keys is revoked instead of ended: it
 /// cannot be kept alive, and ends with its keys after its full ttl.
@@ -194,6 +197,9 @@ impl Restore {
             output.next_token.clone(),
         ];
         print(self.json.format(), TITLES, &[row], &output)?;
+        if !self.discard_grants {
+            say(PAUSE_NOTICE);
+        }
         if restored.kept > 0 {
             say(format!(
                 "grants that have keys ({}) were not ended: their etcd locks stay taken for one full ttl, \

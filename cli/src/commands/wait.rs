@@ -52,7 +52,7 @@ async fn until_free(args: &Wait) -> Result<Free, Failure> {
     let free = session.wait(&args.cluster.namespace, &args.name, args.after, timeout);
     let lease = (&session, args.cluster.namespace.as_str(), args.name.as_str());
     let watched = (&session, args.cluster.namespace.as_str(), std::slice::from_ref(&args.name));
-    let (free, _) = wait_notice::with_notice(free, watched, None, |_| waiting).await;
+    let (free, _) = wait_notice::with_notice(free, watched, None, None, |_| waiting).await;
     match free {
         Ok(free) => Ok(free),
         Err(error) => Err(explain_timeout(error.into(), lease, "free within --timeout").await),

@@ -223,22 +223,6 @@ impl From<LeaseSetError> for Error {
     }
 }
 
-/// The lease after a pool's last slot is held, so another client probably uses a larger size.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "pool {pool:?} has size {slots} here, but {holder:?} holds slot {slots}, so more than {slots} may run \
-     at once; give all clients the same size"
-)]
-#[non_exhaustive]
-pub struct PoolSizeWarning {
-    /// The pool's name.
-    pub pool: String,
-    /// The size that this client requested.
-    pub slots: u32,
-    /// The holder of the lease `POOL/SLOTS`.
-    pub holder: String,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -21,7 +21,7 @@ use crate::clock::CLOCK_CHECK_INTERVAL;
 use crate::machine::steps::Request;
 use crate::mailbox::{CallMode, Command};
 use crate::session::{SessionState, WAIT_SLACK};
-use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, PoolSizeWarning, Session};
+use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, Session};
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///
@@ -36,7 +36,6 @@ pub struct Guard {
     detached: bool,
     /// Whether noticing an expiry releases the grant, which may still exist in the cluster.
     pub(crate) releases_on_expiry: bool,
-    pub(crate) pool_warning: Option<Box<PoolSizeWarning>>,
 }
 
 impl Session {
@@ -108,7 +107,7 @@ impl Session {
     /// releasing or dropping one ends the grant for all.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
-        Guard { session: self.clone(), grant, detached: false, releases_on_expiry: true, pool_warning: None }
+        Guard { session: self.clone(), grant, detached: false, releases_on_expiry: true }
     }
 }
 
@@ -132,11 +131,6 @@ impl Guard {
     /// The slot's number, if the guard comes from [`Session::hold_slot`].
     pub fn slot(&self) -> Option<u32> {
         self.grant.slot()
-    }
-
-    /// Set if [`Session::hold_slot`] found that another client uses a larger size for the pool.
-    pub fn pool_warning(&self) -> Option<&PoolSizeWarning> {
-        self.pool_warning.as_deref()
     }
 
     /// The time since the program received the grant. See [`Grant::held_for`].

@@ -6,10 +6,10 @@ use crate::debug::debug_without_instance;
 use crate::{decimal, namespace_default};
 
 debug_without_instance! {
-    Claim { namespace, name, holder, seq, ttl_ms, value, deadline_ms }
+    Claim { namespace, name, holder, seq, ttl_ms, value, deadline_ms, manual }
     Extend { namespace, name, token, ttl_ms, value, deadline_ms, patience_ms }
     Release { namespace, name, token, cooldown_ms, deadline_ms }
-    Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms, standby, direct }
+    Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms, standby, direct, manual }
     Transfer { namespace, name, token, to, force, ttl_ms, deadline_ms }
 }
 
@@ -45,6 +45,10 @@ pub struct Claim {
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
+    /// Lets an operator release the grant by its token alone, as a script does after `tenure claim`.
+    /// A request without `instance` implies it. Any other grant needs its instance, or a revoke.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub manual: bool,
 }
 
 /// Extend a grant, so that its deadline is at least one ttl from now.
@@ -96,7 +100,8 @@ pub struct Release {
     #[serde(with = "decimal")]
     #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
-    /// The instance that claimed the lease. Only an operator or an app-admin may omit it.
+    /// The instance that claimed the lease. Only an operator or an app-admin may omit it, and
+    /// only for a `manual` grant.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub instance: Option<u64>,
@@ -127,7 +132,8 @@ pub struct Acquire {
     /// The lease's name, 1 to 256 bytes.
     pub name: String,
     /// Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
-    /// to `NAME/(slots - 1)`. Without `direct`, a slot is always granted unconfirmed.
+    /// to `NAME/(slots - 1)`. Without `direct`, a slot is always granted unconfirmed. While the
+    /// pool is in use with another size, the call gets no slot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slots: Option<u32>,
     /// The holder's name, 1 to 256 bytes.
@@ -163,6 +169,10 @@ pub struct Acquire {
     /// session the acquire is answered even after its cancel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub direct: Option<bool>,
+    /// Lets an operator release the grant by its token alone, as a script does after `tenure claim`.
+    /// A request without `instance` implies it. Any other grant needs its instance, or a revoke.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub manual: bool,
 }
 
 /// Transfer a lease to another holder in one step. The caller must stop acting as the holder before
@@ -268,6 +278,17 @@ pub struct Unpin {
     pub name: String,
     /// The pin's owner.
     pub entity: String,
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline_ms: Option<u64>,
+}
+
+/// End the pause of new grants that follows a restore, a recovery or a failover of the database.
+/// Holders that the cluster has forgotten may still act, so stop them first. Idempotent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ResumeGrants {
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,

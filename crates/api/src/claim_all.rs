@@ -38,10 +38,13 @@ pub struct ClaimAll {
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
+    /// As in a claim of one lease.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub manual: bool,
 }
 
 debug_without_instance! {
-    ClaimAll { namespace, names, holder, seq, ttl_ms, value, deadline_ms }
+    ClaimAll { namespace, names, holder, seq, ttl_ms, value, deadline_ms, manual }
 }
 
 /// A claim with either `name` or `names`.
@@ -75,6 +78,8 @@ struct ClaimFields {
     ttl_ms: Option<u64>,
     value: Option<String>,
     deadline_ms: Option<u64>,
+    #[serde(default)]
+    manual: bool,
 }
 
 fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
@@ -83,7 +88,7 @@ fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> 
 
 impl<'de> Deserialize<'de> for AnyClaim {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<AnyClaim, D::Error> {
-        let ClaimFields { namespace, name, names, holder, instance, seq, ttl_ms, value, deadline_ms } =
+        let ClaimFields { namespace, name, names, holder, instance, seq, ttl_ms, value, deadline_ms, manual } =
             ClaimFields::deserialize(deserializer)?;
         match (name, names, holder) {
             (Some(name), None, Some(holder)) => Ok(AnyClaim::One(Claim {
@@ -95,6 +100,7 @@ impl<'de> Deserialize<'de> for AnyClaim {
                 ttl_ms,
                 value,
                 deadline_ms,
+                manual,
             })),
             (None, Some(names), Some(holder)) => Ok(AnyClaim::All(ClaimAll {
                 namespace,
@@ -105,6 +111,7 @@ impl<'de> Deserialize<'de> for AnyClaim {
                 ttl_ms,
                 value,
                 deadline_ms,
+                manual,
             })),
             (Some(_), Some(_), _) => {
                 Err(Error::custom("a claim takes either `name` or `names`: omit one of them"))

@@ -133,7 +133,7 @@ codes! {
     /// Another holder, or another instance of the same holder, has the lease.
     Held = "held", Refused, 409;
     /// The lease is in cooldown. After an expiry, only its last holder may claim it. After a
-    /// release with `cooldown_ms`, no client may.
+    /// release with `cooldown_ms`, or while new grants are paused, no client may.
     Cooldown = "cooldown", Refused, 409;
     /// Other clients are waiting in the lease's queue.
     Queued = "queued", Refused, 409;
@@ -144,13 +144,14 @@ codes! {
     Lost = "lost", Refused, 409;
     /// The grant was revoked and ends at its deadline.
     Ending = "ending", Refused, 409;
-    /// The grant belongs to a different holder, instance or lease.
+    /// The grant belongs to a different holder, instance or lease, or its release needs the instance.
     NotYours = "not_yours", Refused, 409;
     /// A capacity limit has been reached.
     Full = "full", Refused, 409;
     /// The call needs a higher cluster version, or the settings have changed since they were read.
     Version = "version", Refused, 409;
-    /// The id is already in use with different contents.
+    /// The id is already in use with different contents, or a name is used both for a pool and
+    /// for a single lease.
     Conflict = "conflict", Refused, 409;
     /// The target of a transfer is not waiting for the lease.
     NotWaiting = "not_waiting", Refused, 409;

@@ -87,6 +87,14 @@ pub struct Lease {
     /// response to get, if its namespace allows less than 366 days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release_cooldown_ms_max: Option<u64>,
+    /// The size with which the pool of this name, or this slot's pool, is in use. Present only in
+    /// the response to get.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool_size: Option<u32>,
+    /// How much longer the cluster makes no new grant, after a possible loss of data. Present only
+    /// in the response to get.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grants_paused_ms: Option<u64>,
     /// The keys that etcd's clients have attached to its grant. Present only in the response to get,
     /// if there are any and the caller may read keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -25,7 +25,17 @@ fn step() -> impl Strategy<Value = Step> {
     (0..3, any::<([String; 3], u64, [Option<u64>; 4], Option<String>)>()).prop_map(|(kind, fields)| {
         let ([namespace, name, holder], token, [instance, seq, ttl_ms, deadline_ms], value) = fields;
         match kind {
-            0 => Step::Claim(Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms }),
+            0 => Step::Claim(Claim {
+                namespace,
+                name,
+                holder,
+                instance,
+                seq,
+                ttl_ms,
+                value,
+                deadline_ms,
+                manual: false,
+            }),
             1 => Step::Extend(Extend {
                 namespace,
                 name,

@@ -115,6 +115,7 @@ async fn claim(handle: &Handle, name: usize) -> Token {
         seq: Seq(1),
         ttl: Ttl::from_millis(3_600_000),
         value: None,
+        options: lease::GrantOptions::default(),
     });
     match ask(handle, command).await {
         Answer::Decided { outcome: Outcome::Granted(granted), .. } => granted.token,

@@ -42,6 +42,7 @@ fn claim(n: u64, ttl_s: u64) -> Command {
         seq: Seq(1),
         ttl: Ttl::from_millis(ttl_s * 1_000),
         value: None,
+        options: GrantOptions::default(),
     })
 }
 

@@ -40,7 +40,7 @@ mod url;
 
 pub use connect::{connect, connect_with};
 pub use connection::Connection;
-pub use durability::DurabilityWarning;
+pub use durability::check_durability;
 pub use error::{Error, ErrorKind};
 pub use inspect::{inspect_mirror, inspect_store};
 pub use logins::{Login, Logins, add_login};

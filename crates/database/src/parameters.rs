@@ -52,8 +52,6 @@ enum Format {
     Ports,
     Identifier,
     Choice(&'static [&'static str]),
-    /// Any number of these, separated by commas.
-    Choices(&'static [&'static str]),
     Addresses,
     TlsVersion,
     /// No value changes Tenure's connections. The value is not kept, so it is never printed.
@@ -72,17 +70,7 @@ const PARAMETERS: [(&str, Option<&str>, Format); 52] = [
     ("port", Some("PGPORT"), Format::Ports),
     ("dbname", Some("PGDATABASE"), Format::Text),
     ("schema", None, Format::Identifier),
-    (
-        "silence_warnings",
-        None,
-        Format::Choices(&[
-            "fsync",
-            "full_page_writes",
-            "synchronous_standby_names",
-            "system_identifier",
-            "timeline",
-        ]),
-    ),
+    ("lossless", None, Format::Choice(&["true", "false"])),
     ("user", Some("PGUSER"), Format::Text),
     ("password", Some("PGPASSWORD"), Format::Text),
     ("passfile", Some("PGPASSFILE"), Format::Text),
@@ -181,11 +169,6 @@ impl Format {
                 "1 to {IDENTIFIER_BYTES_MAX} characters of a-z, 0-9 and _, and not start with a digit or pg_"
             ),
             Format::Choice(choices) if !choices.contains(&value) => format!("one of {}", choices.join(", ")),
-            Format::Choices(choices)
-                if !value.split(',').all(|it| it.is_empty() || choices.contains(&it)) =>
-            {
-                format!("one or more of {}, separated by commas", choices.join(", "))
-            }
             Format::Addresses
                 if !value.split(',').all(|it| it.is_empty() || it.parse::<IpAddr>().is_ok()) =>
             {

@@ -64,6 +64,11 @@ impl Url {
         format!("{url}{separator}schema={}", self.schema())
     }
 
+    /// Whether it declares that the database keeps every commit, also in a crash or a failover.
+    pub fn is_lossless(&self) -> bool {
+        self.parameters.get("lossless") == Some("true")
+    }
+
     /// The same URL with another schema.
     ///
     /// # Errors

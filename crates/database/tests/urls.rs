@@ -64,7 +64,7 @@ fn invalid_parameters_are_named() {
         "port=1,2",
         "connect_timeout=5s",
         "target_session_attrs=standby",
-        "silence_warnings=fsync,all",
+        "lossless=perhaps",
         "replication=database",
         "schema=",
         "schema=A",

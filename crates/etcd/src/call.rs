@@ -186,6 +186,9 @@ impl<S: Service> Call<S> {
                 Ok(Answer::Decided { outcome: Outcome::Refused(Refusal::Retry | Refusal::Late), .. }) => {
                     (Error::Timeout, true)
                 }
+                Ok(Answer::Decided { outcome: Outcome::Refused(Refusal::Paused { .. }), .. }) => {
+                    (Error::Paused, false)
+                }
                 Ok(Answer::Decided { outcome, .. }) => return Ok(Decision { outcome, sent }),
                 Ok(Answer::NotYours { .. }) => {
                     return Ok(Decision { outcome: Outcome::Refused(Refusal::Lost { end: None }), sent });

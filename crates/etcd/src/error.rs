@@ -70,6 +70,10 @@ pub(crate) enum Error {
         "tenure: the response has more than {KEY_RESPONSE_BYTES_MAX} bytes: use fewer ranges, or a limit"
     )]
     ResponseTooLarge,
+    #[error(
+        "tenure: new leases and locks are paused for a minute, because the cluster may have lost some: retry"
+    )]
+    Paused,
     #[error("tenure: {0}")]
     Invalid(String),
     #[error("tenure: {0}")]
@@ -88,7 +92,9 @@ impl Error {
     pub(crate) fn code(&self) -> Code {
         match self {
             // etcd has code 8 for too many requests, which Patroni does not retry.
-            Error::Timeout | Error::NoLeader | Error::Stopped | Error::TooManyRequests => Code::Unavailable,
+            Error::Timeout | Error::NoLeader | Error::Stopped | Error::TooManyRequests | Error::Paused => {
+                Code::Unavailable
+            }
             Error::LeaseNotFound | Error::UnknownService => Code::NotFound,
             Error::LeaseExists | Error::AuthenticationOff => Code::FailedPrecondition,
             Error::TtlTooLarge | Error::Compacted | Error::FutureRevision => Code::OutOfRange,

@@ -4,9 +4,10 @@
 use crate::job_records::{AttemptDetails, JobChange};
 use crate::keys::Txn;
 use crate::{
-    Change, Claim, ClaimAll, END_COOLDOWN_SINCE, Entity, GrantNext, JOB_RECORDS_SINCE, JOBS_SINCE,
-    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, RECLAIM_SINCE, RENAME_SINCE, RUN_REQUESTS_SINCE, Reason,
-    Rename, Report, RevokeWhen, Seq, Successor, Time, Token, Ttl, Unused, Value,
+    Change, Claim, ClaimAll, END_COOLDOWN_SINCE, Entity, GRANT_OPTIONS_SINCE, GrantNext, GrantOptions,
+    JOB_RECORDS_SINCE, JOBS_SINCE, KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, PAUSE_SINCE,
+    RECLAIM_SINCE, RENAME_SINCE, RUN_REQUESTS_SINCE, Reason, Rename, Report, RevokeWhen, Seq, Successor,
+    Time, Token, Ttl, Unused, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply_batch`].
@@ -139,6 +140,8 @@ pub enum Command {
     Initialize {
         /// The version that all first members support.
         cluster_version: u32,
+        /// The token of the first grant. If the store has already chosen an epoch, only its counter counts.
+        first_token: Option<Token>,
     },
     /// Records an attempt of the job whose lease has, or had, this grant. Idempotent.
     Report {
@@ -176,9 +179,17 @@ pub enum Command {
     Reclaim(Unused),
     /// Moves a lease to another key, and keeps its grant. Idempotent.
     Rename(Box<Rename>),
+    /// Ends the pause of new grants. Idempotent.
+    ResumeGrants,
 }
 
 impl Command {
+    /// The command that begins a cluster. `first_token` is dropped if `cluster_version` lacks it.
+    pub fn initialize(cluster_version: u32, first_token: Option<Token>) -> Command {
+        let first_token = first_token.filter(|_| cluster_version >= crate::FIRST_TOKEN_SINCE);
+        Command::Initialize { cluster_version, first_token }
+    }
+
     /// The token by which the command names a grant, if it does.
     pub fn token(&self) -> Option<Token> {
         match self {
@@ -201,6 +212,7 @@ impl Command {
             | Command::Txn(_)
             | Command::Reclaim(_)
             | Command::Rename(_)
+            | Command::ResumeGrants
             | Command::Set { .. }
             | Command::Initialize { .. } => None,
         }
@@ -215,9 +227,38 @@ impl Command {
         }
     }
 
+    /// The options of each grant that the command can make.
+    pub fn grant_options(&self) -> impl Iterator<Item = GrantOptions> {
+        let successor = match self {
+            Command::GrantNext(GrantNext { to, .. }) | Command::Transfer { to, .. } => Some(to),
+            Command::Revoke { heir, .. } => heir.as_ref(),
+            _ => None,
+        };
+        self.claims().iter().map(|claim| claim.options).chain(successor.map(|to| to.options))
+    }
+
+    /// Like [`Command::grant_options`], for changing them.
+    pub fn grant_options_mut(&mut self) -> impl Iterator<Item = &mut GrantOptions> {
+        let (claims, successor): (&mut [Claim], _) = match self {
+            Command::Claim(claim) => (std::slice::from_mut(claim), None),
+            Command::ClaimAll(all) => (&mut all.0, None),
+            Command::GrantNext(GrantNext { to, .. }) | Command::Transfer { to, .. } => (&mut [], Some(to)),
+            Command::Revoke { heir, .. } => (&mut [], heir.as_mut()),
+            _ => (&mut [], None),
+        };
+        claims.iter_mut().map(|claim| &mut claim.options).chain(successor.map(|to| &mut to.options))
+    }
+
+    /// Whether any of its grants has other options than the default.
+    pub fn has_grant_options(&self) -> bool {
+        self.grant_options().any(|options| options != GrantOptions::default())
+    }
+
     /// The first `cluster_version` that supports this kind of command.
     pub fn since(&self) -> u32 {
         match self {
+            _ if self.has_grant_options() => GRANT_OPTIONS_SINCE,
+            Command::ResumeGrants => PAUSE_SINCE,
             Command::ClaimAll(_) | Command::ExtendWithValue { .. } | Command::ReleaseWithCooldown { .. } => {
                 LOCKS_SINCE
             }

@@ -11,9 +11,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::pool::Pools;
 use crate::record::{Lease, Slot};
 use crate::tokens::TokenState;
-use crate::{PINS_MAX, Table};
+use crate::{GrantOptions, PINS_MAX, Table};
 
 /// Returns `Err` with the message unless the condition holds.
 macro_rules! holds {
@@ -36,6 +37,7 @@ impl Table {
         self.check_tokens()?;
         self.check_namespaces()?;
         self.check_keys()?;
+        holds!(self.paused_until.is_none_or(|until| self.now <= until), "the pause has outlasted its end");
         let records = self.slab.iter().count();
         let named: usize = self.spaces.iter().map(|(_, space)| space.names.len()).sum();
         holds!(records == named, "{records} records have {named} names");
@@ -59,6 +61,10 @@ impl Table {
         holds!(lease.grant.is_some() || lease.revoked().is_none(), "{key} is free and ending");
         holds!(lease.grant.is_some() || lease.value().is_none(), "{key} is free and has a value");
         holds!(lease.grant.is_some() || !lease.confirmed, "{key} is free and confirmed");
+        holds!(
+            lease.grant.is_some() || lease.options() == GrantOptions::default(),
+            "{key} is free and has options"
+        );
         holds!(lease.since() <= Some(self.now), "{key} is held since a time after now");
         holds!(lease.pins().len() <= PINS_MAX, "{key} has {} pins", lease.pins().len());
         holds!(lease.pins().is_sorted_by(|a, b| a.0 < b.0), "{key} has unsorted pins");
@@ -139,6 +145,11 @@ impl Table {
             holds!(tokens.len() == space.history.len(), "{name} has a token's end twice");
             let ends = space.history.iter().map(|item| (item.slot, &*item.end));
             holds!(space.ended_claims.matches(ends), "{name} has a stale index of ended claims");
+            let mut pools = Pools::default();
+            for slot in space.names.slots() {
+                pools.update(slot, self.lease(slot));
+            }
+            holds!(space.pools == pools, "{name} has a stale index of pools");
             held += space.held;
             cooling += leases().filter(|lease| lease.cooldown().is_some()).count() as u64;
         }

@@ -37,7 +37,12 @@
 //!     22  change job  key, time u64 Unix ms, job change (likewise)
 //!     23  rename      old key, new key, count u32, count x (old spelling text, new spelling text)
 //!                     (from cluster version 14 on)
+//!     24  initialize with token  cluster version u32, first token u64 (likewise)
+//!     25  resume grants          nothing (likewise)
+//!    128  added to the kind of a command that can make grants, unless all their options are zero:
+//!         the options of each claim, or of the successor, follow the command (likewise)
 //!
+//! options    needs instance u8, pool size: option u32
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
 //! change     u8 = 1: cluster version u32

@@ -39,11 +39,29 @@ pub struct Claim {
     pub ttl: Ttl,
     /// The value to publish to readers. `None` keeps the current value.
     pub value: Option<Value>,
+    /// What a new grant records.
+    pub options: GrantOptions,
+}
+
+/// What a grant records about the request that won it. Grants of older cluster versions have the
+/// default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct GrantOptions {
+    /// The size of the pool as whose slot the lease is granted. Without one, it fits any size.
+    pub pool_size: Option<u32>,
+    /// Whether a release must name the holder's instance. A program would not notice the release of
+    /// its grant by somebody else, and would work beside the next holder.
+    pub needs_instance: bool,
+}
+
+impl GrantOptions {
+    /// The options of a program's grant of a single lease.
+    pub const OF_PROGRAM: GrantOptions = GrantOptions { pool_size: None, needs_instance: true };
 }
 
 /// Claims that are granted together or not at all.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClaimAll(Vec<Claim>);
+pub struct ClaimAll(pub(crate) Vec<Claim>);
 
 impl ClaimAll {
     /// Returns `None` unless there are 2 to [`CLAIM_NAMES_MAX`] claims, of different names in one
@@ -88,6 +106,8 @@ pub struct Successor {
     pub ttl: Ttl,
     /// The confirmation timeout.
     pub confirm: Ttl,
+    /// What its grant records.
+    pub options: GrantOptions,
 }
 
 /// A new key for a lease, and new spellings for the texts in it.

@@ -109,6 +109,8 @@ pub struct BatchResult {
     /// Keys that were held or in a cooldown before the batch and are free after it. They are listed
     /// once each, in the order in which they became free.
     pub freed: Vec<Key>,
+    /// Whether the pause of new grants has ended. Any key may then have become free.
+    pub has_resumed: bool,
     /// The changes of [keys](crate::keys), in order, each with the namespace of its keyspace.
     pub changed_keys: Vec<(Namespace, KeyChange)>,
 }

@@ -68,7 +68,7 @@ impl Table {
                 (Some(_), None) => lease.confirmed && cools,
                 (None, _) => false,
             };
-            (!goes_on).then(|| self.key(slot))
+            (!goes_on && self.pause_left_at(now).is_none()).then(|| self.key(slot))
         };
         due.into_iter().map(|(_, slot)| freed(slot)).collect()
     }

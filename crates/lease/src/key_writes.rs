@@ -1,6 +1,8 @@
 //! Applies transactions to the table, and ties keys to grants.
 
-use crate::keys::{KeyChange, KeyError, Txn, evaluate};
+use std::sync::Arc;
+
+use crate::keys::{Entry, KeyChange, KeyError, Txn, evaluate};
 use crate::record::{Lease, Slot};
 use crate::table::BatchState;
 use crate::tokens::TokenState;
@@ -17,7 +19,7 @@ impl Table {
                 self.collect_garbage(slot);
             }
         }
-        match self.changes_of(txn) {
+        match self.changes_of(self.now, txn) {
             Ok(changes) => {
                 self.keys.commit(txn.namespace(), changes, &mut step.applied.changed_keys);
                 Outcome::Written { revision: self.keys.get(txn.namespace()).revision }
@@ -33,13 +35,16 @@ impl Table {
         if slots.any(|slot| self.lease(slot).is_over(now)) {
             return Ok(());
         }
-        self.changes_of(txn).map(|_| ())
+        self.changes_of(now, txn).map(|_| ())
     }
 
-    fn changes_of(&self, txn: &Txn) -> Result<Vec<KeyChange>, Refusal> {
+    fn changes_of(&self, now: Time, txn: &Txn) -> Result<Vec<KeyChange>, Refusal> {
         let (namespace, space) = (txn.namespace(), self.keys.get(txn.namespace()));
         let takes_keys = |token| self.live_in(namespace, token).is_some_and(|it| it.revoked().is_none());
         let changes = evaluate::changes(space, txn.branch(), &takes_keys).map_err(Refusal::Keys)?;
+        if changes.iter().any(binds_key) {
+            self.validate_not_paused(now)?;
+        }
         if changes.is_empty() {
             Err(Refusal::Unchanged { revision: space.revision })
         } else if self.keys.has_room_for(namespace) && self.has_room_for_keys(space, &changes) {
@@ -95,4 +100,10 @@ impl Table {
         }
         Ok(())
     }
+}
+
+/// Whether the change gives a key to a lease that did not have it, which is how etcd's clients lock.
+fn binds_key(change: &KeyChange) -> bool {
+    let token = |entry: &Option<Arc<Entry>>| Some(entry.as_ref()?.lease?.token);
+    token(&change.after).is_some_and(|after| token(&change.before) != Some(after))
 }

@@ -114,6 +114,10 @@ bugs! {
     FreedSlotForgotten = "freed slot forgotten by its pool" in 200,
     /// A pool's waiter may get a slot beyond its own size.
     PoolSizeIgnored = "slot beyond the waiter's pool size" in 200,
+    /// A pool forgets the size that its held slots record.
+    PoolHasTwoSizes = "slots of two sizes held at once" in 200,
+    /// An operator releases a program's grant by its token alone.
+    ReleaseWithoutInstance = "program's grant released without its instance" in 200,
     /// A repeated acquire gets another slot instead of the one that it has.
     HeldSlotIgnored = "second slot for a repeated acquire" in 1_000,
     /// The waiters of a slot's own name always precede the waiters of its pool.
@@ -124,6 +128,12 @@ bugs! {
     OnlyLastEndKnown = "delayed claim granted after another holder's grant" in 1_000,
     /// A grant from the queue does not record the seq of the waiter's acquire.
     WaiterSeqDropped = "delayed acquire granted after its grant from the queue" in 1_000,
+    ;
+
+    /// The bugs of pools that only the cluster simulation finds.
+    POOLS:
+    /// A pool keeps its size after the last waiter of that size has left.
+    PoolKeepsSize = "waiter of another size never served" in 100,
     ;
 
     /// The bugs in a caller of a job with named occurrences. They are in the simulated caller.
@@ -188,6 +198,8 @@ bugs! {
     OtherOrder = "commands of an entry applied out of order" in 20,
     /// A stamp is the leader's raw clock reading, regardless of earlier stamps.
     StampOfMachine = "new leader's stamp without an anchor" in 20,
+    /// A new cluster ignores its first token.
+    TokensStartAtOne = "tokens of a new cluster start at 1" in 20,
     ;
 
     /// The bugs that cause needless elections or outages in a slow cluster.
@@ -228,6 +240,12 @@ bugs! {
     FirstRowNotCompared = "last applied entry not compared with the log" in 100,
     /// A disconnected writer that holds the lock on the next index is not terminated.
     WriterNotUnblocked = "blocking writer not terminated" in 40,
+    /// A failover begins no pause, so a lease is granted beside a forgotten grant.
+    NoPauseAfterFailover = "lease granted beside a forgotten grant" in 100,
+    /// A claim is granted during the pause.
+    GrantDuringPause = "claim granted during the pause" in 40,
+    /// The end of the pause wakes no waiter.
+    WaitersSleepAfterPause = "waiters not served after the pause" in 100,
     ;
 
     /// The bugs of etcd's keys.

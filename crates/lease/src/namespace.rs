@@ -10,6 +10,7 @@ use crate::ended_claims::EndedClaims;
 use crate::error::broken;
 use crate::history::{History, Item};
 use crate::names::Names;
+use crate::pool::Pools;
 use crate::record::{Lease, NamespaceId, Slot};
 use crate::{End, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings, Ttl};
 
@@ -21,6 +22,8 @@ pub(crate) struct NamespaceState {
     pub(crate) history: History,
     /// Has exactly the ends of `history`.
     pub(crate) ended_claims: EndedClaims,
+    /// Has exactly the records that give their pool a size.
+    pub(crate) pools: Pools,
     /// The number of held keys.
     pub(crate) held: u64,
     /// The number of keys that are held, pinned or in a cooldown. `leases_max` limits it.
@@ -118,6 +121,7 @@ impl Namespaces {
             names: Names::default(),
             history: History::default(),
             ended_claims: EndedClaims::default(),
+            pools: Pools::default(),
             held: 0,
             leases: 0,
         });

@@ -82,6 +82,26 @@ pub enum Refusal {
         /// The released grant.
         end: Box<End>,
     },
+    /// The cluster may have lost grants whose holders still believe in them, so it makes no new one.
+    Paused {
+        /// The remaining time.
+        remaining: Ttl,
+    },
+    /// The slot's pool is in use with another size.
+    PoolSize {
+        /// That size.
+        size: u32,
+    },
+    /// The key is the name of a pool that is in use.
+    IsPool {
+        /// The pool's size.
+        size: u32,
+    },
+    /// The name of the slot's pool is held as a single lease.
+    IsNoPool {
+        /// Its holder.
+        holder: Holder,
+    },
     /// A claim of several names granted none of them.
     OneOf {
         /// The first name that was refused.

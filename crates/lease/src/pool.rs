@@ -1,11 +1,16 @@
-//! The names of pool slots. Slot 2 of the pool `gpu` is the ordinary lease `gpu/2`.
+//! Pools. Slot 2 of the pool `gpu` is the ordinary lease `gpu/2`. The leader's queue assigns the slots.
 //!
-//! The table stores no pools, and no rule depends on them. The leader's queue assigns their slots.
+//! A pool is *in use* while a slot is held under a grant that records a size. It then has no other
+//! size, because callers that divide their keys by different sizes would work on the same key. Its
+//! plain name cannot be held meanwhile. A slot that was claimed by its name fits any size.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Included;
 
-use crate::record::Lease;
-use crate::{Claim, GrantView, Key, Name, POOL_SLOTS_MAX, Table};
+use crate::record::{Lease, Slot};
+use crate::{
+    Claim, GrantOptions, GrantView, Holder, Key, Name, POOL_SLOTS_MAX, Refusal, Table, Time, planted,
+};
 
 /// A scan of a pool gives up after this many records for each slot.
 const SCANNED_PER_SLOT: usize = 4;
@@ -31,13 +36,68 @@ pub fn slot_number(digits: &str) -> Option<u32> {
     digits.parse().ok().filter(|slot| is_canonical && *slot < POOL_SLOTS_MAX)
 }
 
+/// For each pool of a namespace, the records that give it a size.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Pools(BTreeMap<String, BTreeSet<Slot>>);
+
+impl Pools {
+    /// Adds or removes the record.
+    pub(crate) fn update(&mut self, slot: Slot, lease: &Lease) {
+        let (pool, _) = lease.name().rsplit_once('/').unwrap_or_default();
+        if lease.pool_size().is_some() {
+            self.0.entry(pool.to_owned()).or_default().insert(slot);
+        } else if self.0.get_mut(pool).is_some_and(|slots| slots.remove(&slot) && slots.is_empty()) {
+            self.0.remove(pool);
+        }
+    }
+}
+
 impl Table {
+    /// The size of the pool `key`, if it is in use.
+    pub fn pool_size(&self, key: &Key) -> Option<u32> {
+        self.pool_size_at(self.now, key)
+    }
+
+    /// Overdue grants do not count, so the result does not depend on the sweep.
+    fn pool_size_at(&self, now: Time, key: &Key) -> Option<u32> {
+        planted!(PoolHasTwoSizes => return None);
+        let slots = self.spaces.find(&key.namespace)?.pools.0.get(key.name.as_str())?;
+        slots.iter().find_map(|slot| self.settled(*slot, now)?.pool_size())
+    }
+
+    /// Checks that `key` is not the name of a pool in use.
+    pub(crate) fn validate_plain_name(&self, now: Time, key: &Key) -> Result<(), Refusal> {
+        self.pool_size_at(now, key).map_or(Ok(()), |size| Err(Refusal::IsPool { size }))
+    }
+
+    /// Checks that the lease `key` can be granted as a slot of the size in `options`, if it has one.
+    pub(crate) fn validate_slot(&self, now: Time, key: &Key, options: GrantOptions) -> Result<(), Refusal> {
+        let Some(wanted) = options.pool_size else { return Ok(()) };
+        let Some((pool, _)) = key.pool().filter(|(_, slot)| *slot < wanted && wanted <= POOL_SLOTS_MAX)
+        else {
+            return Err(Refusal::Settings(format!("{key} is not a slot of a pool of {wanted}")));
+        };
+        match self.pool_size_at(now, &pool) {
+            Some(size) if size != wanted => Err(Refusal::PoolSize { size }),
+            Some(_) => Ok(()),
+            None => match self.slot(&pool).and_then(|slot| self.settled(slot, now)) {
+                Some(lease) if lease.grant.is_some() => {
+                    Err(Refusal::IsNoPool { holder: Holder::unchecked(lease.holder()) })
+                }
+                _ => Ok(()),
+            },
+        }
+    }
+
     /// The slot that the claim's holder and instance have among the first `slots` slots of the pool
     /// `claim.key`. If they have several, a confirmed one takes precedence.
     pub fn held_pool_slot(&self, claim: &Claim, slots: u32) -> Option<(u32, GrantView)> {
         let prefix = format!("{}/", claim.key.name);
         let own_slot = |lease: &Lease| {
             if lease.grant.as_ref()?.instance != claim.instance || lease.holder() != claim.holder.as_str() {
+                return None;
+            }
+            if lease.options().pool_size.is_some_and(|size| size != slots) {
                 return None;
             }
             slot_number(&lease.name()[prefix.len()..]).filter(|slot| *slot < slots).zip(lease.grant_view())
@@ -89,6 +149,7 @@ mod tests {
             seq: Seq(1),
             ttl: TTL_DEFAULT,
             value: None,
+            options: GrantOptions::default(),
         };
         for others in 0..20 {
             let claims = (0..others).map(|n| claim(&format!("a/0/{n}"), 1)).chain([

@@ -19,7 +19,8 @@ use std::sync::Arc;
 
 use crate::span::Span;
 use crate::{
-    Claim, End, EndReason, Entity, Holder, Instance, Reason, Seq, Successor, Time, Token, Ttl, Value,
+    Claim, End, EndReason, Entity, GrantOptions, Holder, Instance, Reason, Seq, Successor, Time, Token, Ttl,
+    Value,
 };
 
 /// A record's position in the slab.
@@ -40,6 +41,8 @@ pub(crate) struct Lease {
     /// Whether the grant is confirmed; false without a grant. The flag is stored here because
     /// padding would make it take 8 bytes in [`Grant`].
     pub(crate) confirmed: bool,
+    /// See [`GrantOptions::needs_instance`]; false without a grant.
+    pub(crate) needs_instance: bool,
 }
 
 const _: () = assert!(size_of::<Option<Lease>>() == 88, "records must stay small");
@@ -85,6 +88,8 @@ pub(crate) struct Extras {
     /// Set while the grant is ending.
     pub(crate) revoked: Option<Box<Revocation>>,
     pub(crate) cooldown: Option<Box<Cooldown>>,
+    /// See [`GrantOptions::pool_size`]; `None` without a grant.
+    pub(crate) pool_size: Option<u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -149,7 +154,7 @@ impl Lease {
     /// allocation.
     pub(crate) fn new(space: NamespaceId, name: &str, holder: Option<&str>) -> Lease {
         let (texts, span) = texts(name, holder.unwrap_or_default());
-        Lease { texts, span, space, grant: None, extras: None, confirmed: false }
+        Lease { texts, span, space, grant: None, extras: None, confirmed: false, needs_instance: false }
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -202,6 +207,28 @@ impl Lease {
         self.cooldown().is_some_and(|cooldown| cooldown.why == EndReason::Restored)
     }
 
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.grant.is_some() && !self.confirmed
+    }
+
+    pub(crate) fn options(&self) -> GrantOptions {
+        let pool_size = self.extras.as_ref().and_then(|extras| extras.pool_size);
+        GrantOptions { pool_size, needs_instance: self.needs_instance }
+    }
+
+    pub(crate) fn set_options(&mut self, options: GrantOptions) {
+        self.needs_instance = options.needs_instance;
+        if options.pool_size.is_some() || self.extras.is_some() {
+            self.extras_mut().pool_size = options.pool_size;
+        }
+    }
+
+    /// The size that this slot gives its pool. A named successor counts too, because it gets its
+    /// grant without another check.
+    pub(crate) fn pool_size(&self) -> Option<u32> {
+        self.options().pool_size.or_else(|| self.revoked()?.heir.as_ref()?.options.pool_size)
+    }
+
     /// When the grant began, if there is one and its start is known.
     pub(crate) fn since(&self) -> Option<Time> {
         self.grant.as_ref()?.since.get()
@@ -237,6 +264,7 @@ impl Lease {
     fn end(&mut self, now: Time, why: EndReason) -> Option<(Arc<End>, Option<Successor>)> {
         let grant = self.grant.take()?;
         self.confirmed = false;
+        self.set_options(GrantOptions::default());
         let holder = Holder::unchecked(self.holder());
         self.set_holder("");
         // The waiter may never have learned of an unconfirmed grant, so its retry must stay valid.
@@ -314,6 +342,7 @@ impl Lease {
             since: StartTime::UNKNOWN,
         };
         self.hold(claim.holder.as_str(), grant);
+        self.set_options(claim.options);
         if claim.value.is_some() {
             self.extras_mut().value.clone_from(&claim.value);
         }
@@ -333,6 +362,7 @@ impl Lease {
             since: StartTime::UNKNOWN,
         };
         self.hold(heir.holder.as_str(), grant);
+        self.set_options(heir.options);
     }
 
     /// A successor's grant has no claim, so it inherits the last seq of the same holder and

@@ -8,7 +8,7 @@
 //! * Each held key is blocked, or stays with its holder, for its grant's whole ttl. That is the
 //!   longest that a belief can last.
 //!
-//! Keys that are missing from the table are not protected.
+//! Only a [pause](crate::pause) of new grants protects the keys that are missing from the table.
 //!
 //! The revisions of [keyspaces](crate::keys) also continue in the new epoch.
 
@@ -56,6 +56,7 @@ impl Table {
             }
         }
         if how == Recovery::DiscardGrants {
+            self.resume_grants(&mut step);
             for slot in self.slots_where(Lease::is_unclaimable) {
                 self.free_unclaimable(slot, &mut step);
             }
@@ -84,7 +85,7 @@ impl Table {
     }
 
     /// The matching slots, in key order.
-    fn slots_where(&self, is_wanted: impl Fn(&Lease) -> bool) -> Vec<Slot> {
+    pub(crate) fn slots_where(&self, is_wanted: impl Fn(&Lease) -> bool) -> Vec<Slot> {
         let slots = self.spaces.iter().flat_map(|(_, space)| space.names.slots());
         slots.filter(|slot| is_wanted(self.lease(*slot))).collect()
     }

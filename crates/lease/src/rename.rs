@@ -87,6 +87,7 @@ impl Table {
         let slot = self.create_record(to, None);
         self.edit(slot, |lease| {
             lease.confirmed = old.confirmed;
+            lease.needs_instance = old.needs_instance;
             lease.extras.clone_from(&old.extras);
             if let Some(grant) = &old.grant {
                 lease.hold(old.holder(), grant.clone());

@@ -7,15 +7,22 @@ use crate::tokens::TokenState;
 use crate::{Key, Namespace, NamespaceSettings, Table};
 
 /// A record's contribution to the counters.
+#[derive(Default)]
 struct Usage {
     held: bool,
     cooling: bool,
     counts: bool,
+    is_sized: bool,
 }
 
 impl Usage {
     fn of(lease: &Lease) -> Usage {
-        Usage { held: lease.grant.is_some(), cooling: lease.cooldown().is_some(), counts: lease.counts() }
+        Usage {
+            held: lease.grant.is_some(),
+            cooling: lease.cooldown().is_some(),
+            counts: lease.counts(),
+            is_sized: lease.pool_size().is_some(),
+        }
     }
 }
 
@@ -51,16 +58,24 @@ impl Table {
         let lease = self.lease(slot);
         let (after, due, space) = (Usage::of(lease), lease.due(), lease.space);
         self.update_counters(space, &before, &after);
+        if before.is_sized != after.is_sized
+            && let Some(lease) = self.slab.get(slot)
+        {
+            self.spaces.get_mut(space).pools.update(slot, lease);
+        }
         if let Some(due) = due {
             self.deadlines.place(slot, due);
         }
         result
     }
 
-    /// Adds a record from a snapshot to the counters.
-    pub(crate) fn count_record(&mut self, lease: &Lease) {
-        let nothing = Usage { held: false, cooling: false, counts: false };
-        self.update_counters(lease.space, &nothing, &Usage::of(lease));
+    /// Adds a record from a snapshot to the counters and to its pool.
+    pub(crate) fn count_record(&mut self, slot: Slot, lease: &Lease) {
+        let usage = Usage::of(lease);
+        self.update_counters(lease.space, &Usage::default(), &usage);
+        if usage.is_sized {
+            self.spaces.get_mut(lease.space).pools.update(slot, lease);
+        }
     }
 
     fn update_counters(&mut self, space: NamespaceId, before: &Usage, after: &Usage) {

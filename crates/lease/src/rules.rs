@@ -2,7 +2,8 @@
 //! [`Table::predict_refusal`] share this code.
 //!
 //! A command is validated after any overdue grant or cooldown of its lease has ended. The checks
-//! run in this order: cluster version, overtaken claim (`late`), ttl, current holder, capacity.
+//! run in this order: cluster version, overtaken claim (`late`), ttl, current holder, pause,
+//! pool, capacity.
 //!
 //! * A claim by the grant's own holder and instance acts as an extend, even if the grant is pinned
 //!   or unconfirmed. If the grant is ending, the refusal is `ending`, because `held` would suggest
@@ -24,9 +25,9 @@ use std::sync::Arc;
 use crate::batches::Command;
 use crate::record::{Grant, Lease, Slot};
 use crate::{
-    Change, Claim, End, EndReason, Entity, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace,
-    NamespaceSettings, OWN_TTL_SINCE, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource, RevokeWhen,
-    Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
+    Change, Claim, End, EndReason, Entity, GrantOptions, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX,
+    Namespace, NamespaceSettings, OWN_TTL_SINCE, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource,
+    RevokeWhen, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
 };
 
 impl Table {
@@ -44,11 +45,10 @@ impl Table {
         self.validate(now, lease.as_deref(), command).err()
     }
 
-    /// Whether `key` would be neither held nor in a cooldown at `now`, so that any holder could
-    /// claim it.
+    /// Whether `key` would be [free](Table::is_free) at `now`, so that any holder could claim it.
     pub fn is_open(&self, now: Time, key: &Key) -> bool {
         let lease = self.slot(key).and_then(|slot| self.settled(slot, now.max(self.now)));
-        lease.is_none_or(|lease| lease.is_free())
+        self.pause_left_at(now.max(self.now)).is_none() && lease.is_none_or(|lease| lease.is_free())
     }
 
     /// The refusal [`Refusal::Done`], if `key` is in a cooldown that its release started.
@@ -110,16 +110,16 @@ impl Table {
                 self.validate_cooldown(lease, *token, *cooldown)
             }
             Command::Release { token } => self.live_grant(lease, *token).map(|_| ()),
-            Command::Transfer { token, to } => self.validate_transfer(lease, *token, to),
+            Command::Transfer { token, to } => self.validate_transfer(now, lease, *token, to),
             Command::Revoke { token, when: RevokeWhen::Now, heir: None, .. }
                 if self.has_revocable_cooldown(lease, *token) =>
             {
                 Ok(())
             }
-            Command::Revoke { token, heir, .. } => self.validate_revoke(lease, *token, heir.as_ref()),
+            Command::Revoke { token, heir, .. } => self.validate_revoke(now, lease, *token, heir.as_ref()),
             Command::EndCooldown { token } => self.validate_end_cooldown(lease, *token),
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
-            Command::Unpin { .. } | Command::ForgetJob { .. } => Ok(()),
+            Command::Unpin { .. } | Command::ForgetJob { .. } | Command::ResumeGrants => Ok(()),
             Command::Report { token, report } | Command::ReportAttempt { token, report, .. } => {
                 self.validate_report(lease, *token, report)
             }
@@ -146,16 +146,27 @@ impl Table {
         }
         let own = lease.and_then(|lease| lease.grant.as_ref().filter(|grant| belongs(lease, grant, claim)));
         self.validate_ttl(self.settings_of(&claim.key.namespace), own, claim.ttl)?;
-        let Some(lease) = lease else { return Ok(()) };
-        match (&lease.grant, lease.cooldown()) {
-            (Some(grant), _) if !belongs(lease, grant, claim) => Err(held(now, lease, grant, &claim.holder)),
-            (Some(_), _) => not_ending(lease),
-            (None, _) if planted!(DoneKeyClaimed) && done(now, lease).is_some() => Ok(()),
-            (None, Some(cooldown)) if cooldown.admitted.as_ref() != Some(&claim.holder) => {
-                Err(cooling(now, lease))
+        if let Some(lease) = lease {
+            match (&lease.grant, lease.cooldown()) {
+                (Some(grant), _) if !belongs(lease, grant, claim) => {
+                    return Err(held(now, lease, grant, &claim.holder));
+                }
+                (Some(_), _) => return not_ending(lease).and(self.validate_not_paused(now)),
+                (None, _) if planted!(DoneKeyClaimed) && done(now, lease).is_some() => {}
+                (None, Some(cooldown)) if cooldown.admitted.as_ref() != Some(&claim.holder) => {
+                    return Err(cooling(now, lease));
+                }
+                (None, _) => {}
             }
-            (None, _) => Ok(()),
         }
+        self.validate_new_grant(now, &claim.key, claim.options)
+    }
+
+    /// Checks the rules that reach beyond the unheld lease `key` itself.
+    fn validate_new_grant(&self, now: Time, key: &Key, options: GrantOptions) -> Result<(), Refusal> {
+        self.validate_not_paused(now)?;
+        self.validate_plain_name(now, key)?;
+        self.validate_slot(now, key, options)
     }
 
     fn validate_grant_next(
@@ -169,7 +180,10 @@ impl Table {
         match lease {
             Some(lease @ Lease { grant: Some(grant), .. }) => Err(held(now, lease, grant, &to.holder)),
             Some(lease) if lease.cooldown().is_some() => Err(cooling(now, lease)),
-            lease => self.validate_capacity(key, lease),
+            lease => {
+                self.validate_new_grant(now, key, to.options)?;
+                self.validate_capacity(key, lease)
+            }
         }
     }
 
@@ -206,22 +220,36 @@ impl Table {
         if cooldown > max { Err(Refusal::Ttl { ttl: cooldown, min: Ttl::ZERO, max }) } else { Ok(()) }
     }
 
-    fn validate_transfer(&self, lease: Option<&Lease>, token: Token, to: &Successor) -> Result<(), Refusal> {
+    fn validate_transfer(
+        &self,
+        now: Time,
+        lease: Option<&Lease>,
+        token: Token,
+        to: &Successor,
+    ) -> Result<(), Refusal> {
         let lease = self.live_grant(lease, token)?;
         not_ending(lease)?;
-        self.validate_successor(&self.spaces.get(lease.space).namespace, to)
+        self.validate_succession(now, lease, to)
     }
 
     fn validate_revoke(
         &self,
+        now: Time,
         lease: Option<&Lease>,
         mut token: Token,
         heir: Option<&Successor>,
     ) -> Result<(), Refusal> {
         planted!(RevokeWithoutToken => token = lease.and_then(Lease::grant_view).map_or(token, |it| it.token));
         let lease = self.live_grant(lease, token)?;
-        let namespace = &self.spaces.get(lease.space).namespace;
-        heir.map_or(Ok(()), |heir| self.validate_successor(namespace, heir))
+        heir.map_or(Ok(()), |heir| self.validate_succession(now, lease, heir))
+    }
+
+    /// Checks the successor of a transfer or a revoke.
+    fn validate_succession(&self, now: Time, lease: &Lease, to: &Successor) -> Result<(), Refusal> {
+        let key = self.spaces.get(lease.space).key(lease);
+        self.validate_successor(&key.namespace, to)?;
+        self.validate_not_paused(now)?;
+        self.validate_slot(now, &key, to.options)
     }
 
     /// Whether `lease` is in the cooldown that followed `token`, and the cluster version allows

@@ -115,6 +115,17 @@ impl Settings {
         if current < needed { Err(Refusal::ClusterVersion { needed, current }) } else { Ok(()) }
     }
 
+    /// Whether grants record their [options](crate::GrantOptions). If not, a command must have the
+    /// default ones.
+    pub fn has_grant_options(&self) -> bool {
+        self.cluster_version >= crate::GRANT_OPTIONS_SINCE
+    }
+
+    /// Whether new grants can be paused.
+    pub fn can_pause(&self) -> bool {
+        self.cluster_version >= crate::PAUSE_SINCE
+    }
+
     /// Returns a copy with `changes` applied, if `version` is current and all changes are valid.
     pub(crate) fn changed(&self, version: u64, changes: &[Change]) -> Result<Settings, Refusal> {
         if version != self.version {

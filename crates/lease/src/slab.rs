@@ -186,6 +186,7 @@ mod tests {
                 instance: Instance(1),
                 ttl: Ttl::ZERO,
                 confirm: Ttl::ZERO,
+                options: crate::GrantOptions::default(),
             };
             slab.edit(slot as Slot, |lease| {
                 lease.grant_successor(Time::ZERO, Token::default(), &to, crate::Seq(0))

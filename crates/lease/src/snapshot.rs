@@ -16,7 +16,8 @@
 //!                    count x (namespace text, limits). From cluster version 4 on also: count u32,
 //!                    count x (namespace text, longest cooldown of a release u64 ns). From 8 on
 //!                    also: count u32, count x id u64 of a first operator's token, sorted. From 10 on
-//!                    also: count u32, count x (id u64, invitation), sorted by id
+//!                    also: count u32, count x (id u64, invitation), sorted by id. From 14 on also: the end of
+//!                    the pause of new grants: option u64 ns
 //!     7* credentials count u32, count x (id u64, credential), sorted by id
 //!     8* jobs        count u32, count x (key, token u64, holder text, report): the attempts, by key,
 //!                    newest first. Only from cluster version 6 on
@@ -46,6 +47,7 @@
 //!       32  ending     why text, option successor (only with 1)
 //!       64  cooldown   until u64 ns, admitted holder: option text, why, token u64 (not with 1)
 //!      128  since      u64 ns (only with 1, and from cluster version 3 on)
+//!   From cluster version 14 on, the grant's options follow if it has one, and then its successor's.
 //!
 //! end           token u64, holder text, instance u64, seq u64, why, at u64 ns, remained u64 ns
 //! why           u8: 0 expired, 1 unconfirmed, 2 released, 3 transferred,
@@ -67,7 +69,7 @@
 //!               lease: option (id i64, token u64)
 //! ```
 //!
-//! Texts, bytes, options, successors, limits, credentials and reports use the batch [codec](crate::codec).
+//! Texts, bytes, options, successors, grants' options, limits, credentials and reports use the batch [codec](crate::codec).
 //! A table without credentials has no section 7, so versions that predate credentials can read it.
 //! The settings section has version N - 1 at cluster version N, from 3 on, so that older
 //! programs refuse the snapshot. In all other cases, a section has version 1.
@@ -121,6 +123,7 @@ pub struct FrozenTable {
     now: Time,
     revision: Revision,
     next_token: Token,
+    paused_until: Option<Time>,
     settings: Settings,
     jobs: Jobs,
     keys: Keys,
@@ -145,6 +148,7 @@ impl Table {
             now: self.now,
             revision: self.revision,
             next_token: self.next_token,
+            paused_until: self.paused_until,
             settings: self.settings.clone(),
             jobs: self.jobs.clone(),
             keys: self.keys.clone(),
@@ -180,8 +184,12 @@ impl FrozenTable {
             .chain(records)
             .chain([self.namespaces()]);
         let leases = walk(&self.pages);
-        let leases =
-            packed(LEASES, leases, |writer, (slot, lease)| writer.lease(slot, self.rank(lease.space), lease));
+        let leases = packed(LEASES, leases, |writer, (slot, lease)| {
+            writer.lease(slot, self.rank(lease.space), lease);
+            if self.settings.has_grant_options() {
+                writer.lease_options(lease);
+            }
+        });
         let ends = self.spaces.iter().enumerate();
         let ends = ends.flat_map(|(rank, (_, history))| history.iter().map(move |item| (rank as u32, item)));
         let ends = packed(ENDS, ends, |writer, (rank, item)| writer.item(rank, item, self.lease(item.slot)));
@@ -236,6 +244,9 @@ impl FrozenTable {
                     writer.u64(id.0);
                     writer.invitation(invitation);
                 }
+            }
+            if self.settings.can_pause() {
+                writer.option(self.paused_until, Writer::time);
             }
         });
         bytes[1] = format_for(self.settings.cluster_version);

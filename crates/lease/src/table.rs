@@ -42,9 +42,9 @@ use crate::record::{Lease, Revocation, Slot, StartTime};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
-    BatchResult, Change, Claim, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext, Holder,
-    JOBS_SINCE, Jobs, Key, LOCKS_SINCE, Outcome, Reason, Refusal, Revision, RevokeWhen, Settings, Successor,
-    Time, Token, Ttl, Value, planted,
+    BatchResult, Claim, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext, Holder, JOBS_SINCE, Jobs,
+    Key, LOCKS_SINCE, Outcome, Reason, Refusal, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl,
+    Value, planted,
 };
 
 /// The number of commands for which records are prefetched together.
@@ -59,6 +59,8 @@ pub struct Table {
     pub(crate) revision: Revision,
     /// Higher than every token issued so far.
     pub(crate) next_token: Token,
+    /// The end of the [pause](crate::pause) of new grants. It is never before `now`.
+    pub(crate) paused_until: Option<Time>,
     /// Limits and credentials. Each entry of `spaces` has a copy of its own limits.
     pub(crate) settings: Settings,
     /// An index of the credentials, built on first use. Each change of them resets it.
@@ -119,6 +121,9 @@ impl Table {
         }
         self.now = self.now.max(batch.stamp);
         let mut step = self.step(batch.requests.len());
+        if self.pause_left().is_none() {
+            self.resume_grants(&mut step);
+        }
         self.sweep(batch.sweep, &mut step);
         for group in batch.requests.chunks(WARM) {
             self.warm_records(group.iter().map(|request| &request.command));
@@ -242,9 +247,11 @@ impl Table {
             Command::Reclaim(unused) => self.reclaim(unused),
             Command::Rename(rename) => self.rename(slot, rename, step),
             Command::Set { version, changes } => self.set(*version, changes, step),
-            Command::Initialize { cluster_version } => {
-                self.settings.cluster_version = self.settings.cluster_version.max(*cluster_version);
-                self.enable_keys();
+            Command::Initialize { cluster_version, first_token } => {
+                self.initialize(*cluster_version, *first_token)
+            }
+            Command::ResumeGrants => {
+                self.resume_grants(step);
                 Outcome::Done
             }
         }
@@ -273,7 +280,12 @@ impl Table {
         if is_longer {
             self.reset_remained(slot);
         }
-        if let Some(grant) = &mut self.lease_mut(slot).grant {
+        let lease = self.lease_mut(slot);
+        if let Some(grant) = &mut lease.grant {
+            // The first claim of a forced grant shows what kind of holder it has.
+            if grant.instance != claim.instance {
+                lease.needs_instance = claim.options.needs_instance;
+            }
             grant.instance = claim.instance;
             grant.seq = claim.seq;
         }
@@ -412,24 +424,6 @@ impl Table {
             step.maybe_unused = Some(slot);
         }
         Outcome::Done
-    }
-
-    fn set(&mut self, version: u64, changes: &[Change], step: &mut BatchState) -> Outcome {
-        let Ok(next) = self.validate_set(version, changes) else {
-            broken("a validated settings change failed")
-        };
-        self.settings = next;
-        self.name_prefixes.take();
-        self.enable_keys();
-        for namespace in changes.iter().filter_map(Change::namespace) {
-            let settings = self.settings.of(namespace);
-            let id = self.spaces.get_or_create(namespace, settings);
-            self.spaces.get_mut(id).settings = settings;
-            self.trim(id);
-        }
-        let version = self.settings.version;
-        self.emit(EventKind::Settings { version }, step);
-        Outcome::Set { version }
     }
 
     /// The next token, for the grant that `slot` is about to get.

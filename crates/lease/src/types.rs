@@ -12,6 +12,11 @@ use crate::{NAME_BYTES_MAX, NAMESPACE_BYTES_MAX, VALUE_BYTES_MAX, WHY_BYTES_MAX,
 pub struct Token(u64);
 
 impl Token {
+    /// The token with these halves.
+    pub const fn new(epoch: u32, counter: u32) -> Token {
+        Token((epoch as u64) << 32 | counter as u64)
+    }
+
     /// The token of `raw`.
     pub const fn from_u64(raw: u64) -> Token {
         Token(raw)

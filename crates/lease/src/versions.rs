@@ -45,6 +45,12 @@ pub const JOB_RECORDS_SINCE: u32 = 12;
 pub const RUN_REQUESTS_SINCE: u32 = 13;
 /// The first `cluster_version` that supports [`Command::Rename`](crate::batches::Command::Rename).
 pub const RENAME_SINCE: u32 = 14;
+/// The first `cluster_version` whose grants record their [options](crate::GrantOptions).
+pub const GRANT_OPTIONS_SINCE: u32 = 14;
+/// The first `cluster_version` that can pause new grants.
+pub const PAUSE_SINCE: u32 = 14;
+/// The first `cluster_version` that a cluster can begin with a first token of its own.
+pub const FIRST_TOKEN_SINCE: u32 = 14;
 /// The oldest `cluster_version` at which this program serves clients. It migrates older data first.
 pub const CLUSTER_VERSION_SERVED: u32 = RUN_REQUESTS_SINCE;
 /// The newest `cluster_version` that this program supports.

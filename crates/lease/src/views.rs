@@ -10,8 +10,8 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use crate::namespace::NamespaceState;
 use crate::record::{Lease, Revocation};
 use crate::{
-    End, EndReason, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table,
-    Time, Token, Ttl, Value,
+    End, EndReason, Entity, GrantOptions, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq,
+    Settings, Table, Time, Token, Ttl, Value,
 };
 
 /// About how many records the search for the start of a prefix visits.
@@ -57,6 +57,8 @@ pub struct GrantView {
     pub heir: Option<Holder>,
     /// The published value.
     pub value: Option<Value>,
+    /// What it records about its request.
+    pub options: GrantOptions,
 }
 
 /// A cooldown after an expiry, a release or a restore.
@@ -160,10 +162,10 @@ impl Table {
         &self.settings
     }
 
-    /// Whether the lease clock must keep advancing: true if any grant (even a pinned one) or
-    /// cooldown exists.
+    /// Whether the lease clock must keep advancing: true if any grant (even a pinned one),
+    /// cooldown or pause exists.
     pub fn needs_ticks(&self) -> bool {
-        self.held + self.cooling > 0
+        self.held + self.cooling > 0 || self.paused_until.is_some()
     }
 
     /// The lease of `key`, if it is in use or in the history.
@@ -172,10 +174,11 @@ impl Table {
         Some(self.slab.get(slot)?.view(&key.namespace))
     }
 
-    /// Whether `key` is neither held nor in a cooldown. An overdue grant counts as held until a
-    /// batch ends it.
+    /// Whether `key` is neither held nor in a cooldown, and new grants are not paused. An overdue
+    /// grant counts as held until a batch ends it.
     pub fn is_free(&self, key: &Key) -> bool {
-        self.slot(key).and_then(|slot| self.slab.get(slot)).is_none_or(Lease::is_free)
+        self.paused_until.is_none()
+            && self.slot(key).and_then(|slot| self.slab.get(slot)).is_none_or(Lease::is_free)
     }
 
     /// The live grant with `token`.
@@ -335,6 +338,7 @@ impl Lease {
             ending: self.revoked().map(|revoked| revoked.why.clone()),
             heir: self.revoked().and_then(Revocation::successor_name).cloned(),
             value: self.value().cloned(),
+            options: self.options(),
         })
     }
 }

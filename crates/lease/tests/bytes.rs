@@ -41,6 +41,7 @@ fn heir() -> BoxedStrategy<Successor> {
             instance: Instance(instance),
             ttl,
             confirm,
+            options: GrantOptions::default(),
         })
         .boxed()
 }
@@ -125,6 +126,7 @@ fn claim() -> BoxedStrategy<Claim> {
             seq: Seq(seq),
             ttl,
             value,
+            options: GrantOptions::default(),
         })
         .boxed()
 }
@@ -221,7 +223,8 @@ fn command() -> BoxedStrategy<Command> {
         token().prop_map(|token| Command::EndCooldown { token }),
         (any::<u64>(), text(Namespace::parse), any::<bool>())
             .prop_map(|(seed, namespace, writes)| Command::Txn(Random::new(seed).txn(&namespace, writes))),
-        (0..=CLUSTER_VERSION_KNOWN).prop_map(|cluster_version| Command::Initialize { cluster_version }),
+        (0..=CLUSTER_VERSION_KNOWN)
+            .prop_map(|cluster_version| Command::Initialize { cluster_version, first_token: None }),
         (key(), heir(), 0..3u64).prop_map(|(key, to, seq)| Command::GrantNext(GrantNext {
             key,
             to,
@@ -393,7 +396,9 @@ fn encoded_alone(command: Command) -> Vec<u8> {
 #[test]
 fn format_version_rises_with_the_cluster_version() {
     for (cluster_version, format) in [(2, 1), (3, 2), (4, 3), (5, 4), (6, 5), (7, 6), (11, 10), (12, 11)] {
-        for command in [upgrade(0, cluster_version), Command::Initialize { cluster_version }] {
+        for command in
+            [upgrade(0, cluster_version), Command::Initialize { cluster_version, first_token: None }]
+        {
             assert_eq!(encoded_alone(command.clone())[0], format);
             let mut table = Table::new(0);
             apply(&mut table, 0, vec![command]);

@@ -20,6 +20,7 @@ fn claim_of(key: Key, seq: u64, ttl_s: u64) -> Command {
         seq: Seq(seq),
         ttl: Ttl::from_millis(ttl_s * 1_000),
         value: None,
+        options: GrantOptions::default(),
     })
 }
 
@@ -103,6 +104,7 @@ fn repeated_transfers_keep_the_index_bounded() {
         instance: Instance(seq),
         ttl: Ttl::from_millis(10_000),
         confirm: Ttl::from_millis(2_000),
+        options: GrantOptions::default(),
     };
     for seq in 1..20_000 {
         let token = Token::from_u64(table.next_token().as_u64() - 1);

@@ -27,6 +27,8 @@ enum Turn {
     Restore,
     /// An operator recovers the table, in this epoch or the next.
     Recover(u32, Recovery),
+    /// New grants are paused for this long.
+    Pause(Ttl),
 }
 
 struct Rules;
@@ -46,7 +48,8 @@ impl ReferenceStateMachine for Rules {
         });
         let how = select(vec![Recovery::Restore, Recovery::SoleSurvivor, Recovery::DiscardGrants]);
         let recover = (select(vec![0, 1, 7]), how).prop_map(|(epoch, how)| Turn::Recover(epoch, how));
-        prop_oneof![24 => batch, 2 => Just(Turn::Restore), 1 => recover].boxed()
+        let pause = select(vec![0, 1_000, 5_000]).prop_map(|millis| Turn::Pause(Ttl::from_millis(millis)));
+        prop_oneof![24 => batch, 2 => Just(Turn::Restore), 1 => recover, 1 => pause].boxed()
     }
 
     fn apply(mut twin: Twin, turn: &Turn) -> Twin {
@@ -54,6 +57,7 @@ impl ReferenceStateMachine for Rules {
             Turn::Batch(term, batch) => twin.apply(*term, batch),
             Turn::Restore => {}
             Turn::Recover(epoch, how) => twin.recover(*epoch, *how),
+            Turn::Pause(length) => twin.pause_grants(*length),
         }
         twin
     }
@@ -93,15 +97,20 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
     let cooldown = select(vec![0, 1, SECOND, 60 * SECOND, u64::MAX]).prop_map(Ttl::from_nanos);
     let upgrades = [LOCKS_SINCE, CLUSTER_VERSION_KNOWN].map(|to| {
         let set = Command::Set { version, changes: vec![Change::ClusterVersion(to)] };
-        [set, Command::Initialize { cluster_version: to }]
+        [set, Command::initialize(to, None), Command::initialize(to, Some(Token::new(3, 9)))]
     });
     let upgrade = select(upgrades.concat());
+    // Below cluster version 14, a command with options is only refused.
+    let share = if twin.settings.has_grant_options() { 0.8 } else { 0.05 };
+    let options =
+        proptest::option::weighted(share, (select(vec![None, None, Some(2), Some(3)]), any::<bool>()));
     let cooldown_max = select(vec![Ttl::ZERO, Ttl::from_nanos(SECOND), RELEASE_COOLDOWN_MAX]);
     let limit = (key(), cooldown_max).prop_map(|(key, max)| Change::ReleaseCooldownMax(key.namespace, max));
-    prop_oneof![
+    let command = prop_oneof![
         8 => claim().prop_map(Command::Claim),
         4 => claim_all().prop_map(Command::ClaimAll),
         3 => upgrade,
+        1 => Just(Command::ResumeGrants),
         2 => (token.clone(), ttl(), value())
             .prop_map(|(token, ttl, value)| Command::ExtendWithValue { token, ttl, value }),
         3 => (token.clone(), cooldown)
@@ -123,13 +132,23 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
         2 => (key(), entity()).prop_map(|(key, entity)| Command::Unpin { key, entity }),
         1 => (version.saturating_sub(1)..=version, change())
             .prop_map(|(version, change)| Command::Set { version, changes: vec![change] }),
-    ]
-    .boxed()
+    ];
+    (command, options).prop_map(with_options).boxed()
+}
+
+/// Only the leader's queue gives a grant a size, and it never claims several names.
+fn with_options((mut command, options): (Command, Option<(Option<u32>, bool)>)) -> Command {
+    let (pool_size, needs_instance) = options.unwrap_or_default();
+    let pool_size = pool_size.filter(|_| !matches!(command, Command::ClaimAll(_)));
+    for options in command.grant_options_mut() {
+        *options = GrantOptions { pool_size, needs_instance };
+    }
+    command
 }
 
 fn key(namespace: u8, name: u8) -> Key {
     let namespace = Namespace::parse(["a", "b"][usize::from(namespace)]).unwrap();
-    Key { namespace, name: Name::parse(["x", "y", "z"][usize::from(name)]).unwrap() }
+    Key { namespace, name: Name::parse(["x", "x/0", "x/1"][usize::from(name)]).unwrap() }
 }
 
 fn holder() -> impl Strategy<Value = Holder> {
@@ -218,6 +237,7 @@ fn claim() -> impl Strategy<Value = Claim> {
             seq: Seq(seq),
             ttl,
             value,
+            options: GrantOptions::default(),
         },
     )
 }
@@ -229,6 +249,7 @@ fn heir() -> impl Strategy<Value = Successor> {
         instance: Instance(instance),
         ttl,
         confirm,
+        options: GrantOptions::default(),
     })
 }
 
@@ -277,6 +298,7 @@ impl StateMachineTest for Tables {
                 tables.0.truncate(1);
                 tables.0.push(restored(&tables.0[0]));
             }
+            Turn::Pause(length) => tables.0.iter_mut().for_each(|table| table.pause_grants(length)),
             Turn::Recover(epoch, how) => {
                 for table in &mut tables.0 {
                     assert_eq!(table.recover(epoch, how), twin.last);
@@ -338,12 +360,13 @@ fn compare(table: &Table, twin: &Twin) {
     assert_eq!(
         table.needs_ticks(),
         twin.leases.values().any(|lease| lease.grant.is_some() || lease.cooldown.is_some())
+            || twin.paused_until.is_some()
     );
     for key in (0..2).flat_map(|namespace| (0..3).map(move |name| key(namespace, name))) {
         let view = twin.view(&key);
         assert_eq!(table.get(&key), view);
-        let is_free = view.as_ref().is_none_or(|view| view.grant.is_none() && view.cooldown.is_none());
-        assert_eq!(table.is_free(&key), is_free);
+        assert_eq!(table.is_free(&key), twin.is_free(&key));
+        assert_eq!(table.pool_size(&key).is_some(), twin.pool_size(&key).is_some());
         if let Some(grant) = view.and_then(|view| view.grant) {
             assert_eq!(table.grant(grant.token), Some((key, grant)));
         }

@@ -24,6 +24,7 @@ fn claim_by(name: &str, holder: &str, seq: u64, ttl_s: u64) -> Command {
         seq: Seq(seq),
         ttl: Ttl::from_millis(ttl_s * 1_000),
         value: None,
+        options: GrantOptions::default(),
     })
 }
 

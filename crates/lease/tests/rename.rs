@@ -22,7 +22,15 @@ fn command(kind: u8, key: Key, other: Key, number: u64, seq: u64) -> Command {
     let holder = Holder::parse(["h1", "h2"][number as usize % 2]).unwrap();
     let (token, ttl) = (Token::from_u64(number), Ttl::from_millis(1_000 * number));
     match kind {
-        0..3 => Command::Claim(Claim { key, holder, instance: Instance(seq), seq: Seq(1), ttl, value: None }),
+        0..3 => Command::Claim(Claim {
+            key,
+            holder,
+            instance: Instance(seq),
+            seq: Seq(1),
+            ttl,
+            value: None,
+            options: GrantOptions::default(),
+        }),
         3 => Command::Release { token },
         4 => Command::ReleaseWithCooldown { token, cooldown: ttl },
         5 => Command::Pin {

@@ -25,6 +25,7 @@ pub(crate) fn claimed(text: &str, ttl_s: u64) -> Command {
         seq: Seq(1),
         ttl: Ttl::from_millis(ttl_s * 1_000),
         value: Some(Value::parse("host1").unwrap()),
+        options: GrantOptions::default(),
     })
 }
 
@@ -49,6 +50,7 @@ pub(crate) fn rich() -> Table {
         instance: Instance(9),
         ttl: Ttl::from_millis(5_000),
         confirm: Ttl::from_millis(2_000),
+        options: GrantOptions::default(),
     };
     let why = Reason::parse("upgrade").unwrap();
     let pin = |text| Command::Pin {

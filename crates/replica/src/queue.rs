@@ -26,6 +26,7 @@
 //! * A free key with a live waiter is `ready`, has a `GrantNext` in flight, or is delayed for an
 //!   awaited waiter.
 //! * A pool's waiter has at most one `GrantNext`, transfer or revoke in flight.
+//! * A waiter whose size is not its pool's gets nothing, and no other waiter stays behind it.
 //! * No acquire waits for a key that was released with a cooldown. A pool skips such a slot.
 //!
 //! Only the leader serves queues. A follower sends its acquires to the leader (`waiter_sync`), and
@@ -391,6 +392,7 @@ impl Queue {
                 identity,
                 seq: claim.seq,
                 ttl: claim.ttl,
+                needs_instance: claim.options.needs_instance,
                 presence: Presence::Connected(id),
                 pool: *pool,
                 has_offer,
@@ -433,7 +435,14 @@ impl Queue {
 /// Whether a refused `GrantNext` or acquire should wait until the lease is free. A waiter that
 /// stayed queued after the refusal `Done` would repeat a finished job at the end of the cooldown.
 pub(crate) fn is_transient(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::Held { .. } | Refusal::Cooldown { .. } | Refusal::Retry)
+    matches!(
+        refusal,
+        Refusal::Held { .. }
+            | Refusal::Cooldown { .. }
+            | Refusal::Paused { .. }
+            | Refusal::PoolSize { .. }
+            | Refusal::Retry
+    )
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use lease::batches::Command;
 use lease::{CredentialId, Holder, Instance, Key, Table, Ttl};
 
 use crate::keep_alive_delay::Patience;
-use crate::response::{Answer, Reading, ReplyFn, Unavailable};
+use crate::response::{Answer, Reading, ReplyFn, TokenMismatch, Unavailable};
 
 /// A command to be proposed.
 pub struct Proposal {
@@ -68,6 +68,31 @@ pub struct GrantIdentity {
     pub holder: Option<Holder>,
 }
 
+impl GrantIdentity {
+    /// How the grant that `command` names differs from this one, if it does.
+    pub fn mismatch(&self, table: &Table, command: &Command) -> Option<TokenMismatch> {
+        let token = command.token()?;
+        let owner = table.grant_owner(token)?;
+        if !owner.is_of(&self.key) {
+            return Some(TokenMismatch::OtherLease);
+        }
+        if self.instance.is_some_and(|instance| instance != owner.instance) {
+            return Some(TokenMismatch::OtherInstance);
+        }
+        // An ended grant has neither a holder nor options.
+        let grant = || table.grant(token).map(|(_, grant)| grant);
+        if let Some(only) = &self.holder
+            && grant()?.holder != *only
+        {
+            return Some(TokenMismatch::OtherInstance);
+        }
+        let is_release = matches!(command, Command::Release { .. } | Command::ReleaseWithCooldown { .. });
+        lease::planted!(ReleaseWithoutInstance => return None);
+        (is_release && self.instance.is_none() && grant()?.options.needs_instance)
+            .then_some(TokenMismatch::NoInstance)
+    }
+}
+
 /// How an acquire differs from a plain one.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AcquireOptions {
@@ -81,8 +106,8 @@ pub struct AcquireOptions {
 /// Which slots of a pool an acquire may get, and whether it waits for one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PoolRequest {
-    /// The caller's size of the pool, from 1 to [`lease::POOL_SLOTS_MAX`]. The granted slot's
-    /// number is below this size.
+    /// The caller's size of the pool, from 1 to [`lease::POOL_SLOTS_MAX`]. It gets no slot while
+    /// the pool has another size.
     pub slots: u32,
     /// If false, the answer is [`Answer::NotGranted`] as soon as the leader finds no slot for it.
     pub waits: bool,

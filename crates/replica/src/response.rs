@@ -78,6 +78,8 @@ pub enum TokenMismatch {
     OtherLease,
     /// The token belongs to another instance on the same lease.
     OtherInstance,
+    /// The caller names no instance, but only a release with the holder's instance may end this grant.
+    NoInstance,
 }
 
 /// Identifies the state that an answer is based on.

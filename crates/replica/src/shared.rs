@@ -101,6 +101,7 @@ impl Shared {
             led: None,
             rewinds: 0,
             first_version: lease::CLUSTER_VERSION_SERVED,
+            first_token: None,
         };
         Shared {
             clock,

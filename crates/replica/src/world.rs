@@ -48,6 +48,17 @@ pub trait World: 'static {
         lease::CLUSTER_VERSION_KNOWN
     }
 
+    /// The first token of a new cluster. It should exceed the tokens of all earlier clusters, because
+    /// a fenced resource outlives them. `None` starts at 1.
+    fn first_token() -> Option<lease::Token> {
+        None
+    }
+
+    /// How long new grants are paused after a failover of the database.
+    fn grant_pause() -> lease::Ttl {
+        lease::GRANT_PAUSE
+    }
+
     /// The number of entries kept in the log although a snapshot covers them. A member that lags by
     /// at most this many entries catches up without a snapshot. The default amounts to at most 16
     /// MiB, or about a second under load, which is enough for a restart.

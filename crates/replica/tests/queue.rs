@@ -128,6 +128,7 @@ async fn transfer_needs_a_waiter_unless_forced() {
         instance: Instance(0),
         ttl: Ttl::ZERO,
         confirm: Ttl::ZERO,
+        options: lease::GrantOptions::default(),
     };
     let transfer = |holder: &str, token| Command::Transfer { token, to: to(holder) };
     let answer = ask(&handle, transfer("h1", held)).await;
@@ -160,7 +161,13 @@ async fn successor_is_granted_when_a_revoked_grant_ends() {
     settled(&handle, 1).await;
     let why = lease::Reason::parse("maintenance").unwrap();
     let holder = Holder::parse("h1").unwrap();
-    let heir = Some(Successor { holder, instance: Instance(0), ttl: Ttl::ZERO, confirm: Ttl::ZERO });
+    let heir = Some(Successor {
+        holder,
+        instance: Instance(0),
+        ttl: Ttl::ZERO,
+        confirm: Ttl::ZERO,
+        options: lease::GrantOptions::default(),
+    });
     ask(&handle, Command::Revoke { token: held, why: why.clone(), when: RevokeWhen::AtDeadline, heir }).await;
     let granted = waiting.granted().await;
     let end = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap()).await;

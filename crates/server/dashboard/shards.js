@@ -39,7 +39,7 @@ export function troubledItem(pool, now) {
       userText(pool.other_holder),
       ` has the count ${pool.other_slots}, and `,
       pool.holder ? userText(pool.holder) : "another worker",
-      ` has ${slots}, so they can process the same key`,
+      ` has ${slots}, so the first gets no shard until the others have stopped`,
     ],
     unowned > 0 && [`${count(unowned)} of ${count(slots)} have no owner; last worker ${since} ago`],
     first && [

@@ -125,6 +125,7 @@ impl Leases {
                     instance: Instance(0),
                     ttl: transfer.ttl_ms.map_or(Ttl::ZERO, Ttl::from_millis),
                     confirm: Ttl::ZERO,
+                    options: lease::GrantOptions::default(),
                 };
                 let heir = if transfer.force { TransferPolicy::Claim } else { TransferPolicy::Wait };
                 let command = Command::Transfer { token: Token::from_u64(transfer.token), to };
@@ -161,6 +162,7 @@ impl Leases {
             seq: Seq(seq.unwrap_or(0)),
             ttl: ttl(ttl_ms),
             value: None,
+            options: lease::GrantOptions::OF_PROGRAM,
         }
     }
 

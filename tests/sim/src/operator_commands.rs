@@ -29,14 +29,20 @@ pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) 
     let heir = rng.one_in(4).then(|| {
         let holder = front_end::holder(holders[rng.index(holders.len())].as_ref());
         let ttl = Ttl::from_millis(rng.between(300, 2_000));
-        Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO }
+        Successor {
+            holder,
+            instance: Instance(0),
+            ttl,
+            confirm: Ttl::ZERO,
+            options: lease::GrantOptions::default(),
+        }
     });
     Command::Revoke { token, why: front_end::parsed(Reason::parse("r")), when, heir }
 }
 
 /// Sometimes picks a command of the locks or jobs workload: the upgrade, the deletion or change of a
 /// job, a step towards a reclaim, a revoke of one of the last two grants that ended or the end of
-/// its cooldown, or a new value.
+/// its cooldown, a new value, or a release that must be refused.
 pub(crate) fn for_locks<H: AsRef<str>>(
     rng: &mut Rng,
     table: &Table,
@@ -73,6 +79,9 @@ pub(crate) fn for_locks<H: AsRef<str>>(
         return Some(revoke(rng, end.token, holders));
     }
     let grant = lease.grant.filter(|grant| grant.confirmed && rng.one_in(4))?;
+    if grant.options.needs_instance && rng.one_in(2) {
+        return Some(Command::Release { token: grant.token });
+    }
     Some(Command::ExtendWithValue {
         token: grant.token,
         ttl: Ttl::ZERO,
@@ -125,14 +134,15 @@ fn use_or_reclaim(rng: &mut Rng, table: &Table) -> Option<Command> {
             seq: Seq(table.next_token().as_u64()),
             ttl: TTL_MIN_DEFAULT,
             value: None,
+            options: lease::GrantOptions::default(),
         }));
     };
     Txn::new(namespace, Branch { success: vec![operation], ..Branch::default() }).ok().map(Command::Txn)
 }
 
-/// The lease name that accompanies a revoke.
+/// The lease name that accompanies a revoke or a release.
 pub(crate) fn named(command: &Command, key: &Key) -> Option<GrantIdentity> {
-    matches!(command, Command::Revoke { .. }).then(|| GrantIdentity {
+    matches!(command, Command::Revoke { .. } | Command::Release { .. }).then(|| GrantIdentity {
         key: key.clone(),
         instance: None,
         holder: None,

@@ -3,9 +3,10 @@
 import contextlib
 import itertools
 import os
+import shutil
 import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from .environment import run
@@ -81,13 +82,29 @@ class Postgres(Database):
         self._process = Process(stack, self.log, USER)
         # SIGKILL would leave the server's children and its shared memory behind.
         stack.callback(self._process.stop, signal.SIGQUIT)
-        command = [f"{programs()}/postgres", "-D", "data", "-F", "-k", "", "--log_line_prefix=%d "]
+        command = [f"{programs()}/postgres", "-D", "data", "-k", "", "--log_line_prefix=%d "]
+        command.append("--synchronous_commit=off")
         self._command = [*command, "-h", host, "-p", str(self.port), *flags]
         self.start()
 
     def switch_over(self) -> None:
         """Restarts as a standby, and promotes that. The new timeline lacks no commit."""
         self.stop()
+        self._promote()
+
+    @contextlib.contextmanager
+    def losing_commits(self) -> Iterator[None]:
+        """Ends with the promotion of a standby that lacks all commits of the block."""
+        folder = self._process.folder
+        copy = [f"{programs()}/pg_basebackup", "--checkpoint=fast", "--no-sync", "--pgdata=standby"]
+        subprocess.run([*copy, "--dbname", self.url], cwd=folder, user=USER, check=True)
+        yield
+        self._process.stop(signal.SIGQUIT)
+        shutil.rmtree(folder / "data")
+        (folder / "standby").rename(folder / "data")
+        self._promote()
+
+    def _promote(self) -> None:
         (self._process.folder / "data/standby.signal").touch()
         self.start()
         assert self.query("SELECT pg_promote()") == "t"

@@ -132,9 +132,9 @@ class Raft(Network):
         return new
 
     def claim(self) -> int:
-        return int(
-            self.sh(f"{WITH_JWT} tenure claim billing/late --ttl 1h --patience 60s").split()[0]
-        )
+        """Also waits for the end of the pause that follows a restore."""
+        acquire = "tenure acquire billing/late --ttl 1h --timeout 100s"
+        return int(self.sh(f"{WITH_JWT} {acquire}").split()[0])
 
     def complete_cluster(self, first: Machine) -> None:
         admin = with_access(first, ADMIN_FILE)

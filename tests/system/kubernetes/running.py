@@ -135,6 +135,7 @@ class RunningCase(ClusterCase):
 
     def assert_restored(self) -> None:
         """The operator still has the CA and the certificate from before the restore."""
+        self.operator("tenure members resume-grants --patience 60s")
         token = self.operator("tenure claim other --ttl 1h --patience 60s").split()[0]
         self.assertGreater(int(token), int(self.token))
         self.sh(". ./login; tenure claim db/primary --holder other --ttl 1h", code=1)

@@ -56,7 +56,7 @@ def test_cargo_run_selects_tenure() -> None:
 def test_readme_and_greeting(reader: Reader) -> None:
     output = reader.follow(SCALE_TEST.sub("", README))
     assert "I am the only one\n" in output
-    assert "I am the only one, with token 3\n" in output
+    assert re.search(r"I am the only one, with token \d+\n", output)
 
     greeting = reader.terminals[0].log.read_text()
     assert "dashboard is at http://127.0.0.1:7400" in greeting
@@ -81,7 +81,7 @@ def test_readme_scale_test(reader: Reader) -> None:
 @pytest.mark.prepare(call=download_wheels)
 def test_tutorial(reader: Reader) -> None:
     page = (ROOT / "docs/guide/tutorial.md").read_text()
-    assert "deploying with token 2\n" in reader.follow(page)
+    assert re.search(r"deploying with token \d+\n", reader.follow(page))
 
     _, alice, bob = reader.terminals
     bob.wait_until(lambda output: "leading" in output)

@@ -103,6 +103,7 @@ def restore(service: Service) -> str:
 
     replicas.wait("every replica to exit by itself", restart_exited)
     exited_at = time.monotonic()
+    cluster.operate("members", "resume-grants")
     assert service.settle()[0].token > term.token
     return f"all replicas exited within {exited_at - restored_at:.1f} s of the restore"
 

@@ -18,7 +18,7 @@ async def main(bug: str) -> None:
     async with tenure.connect() as session:
         guard = await session.hold("billing/leader", ttl=5)
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
-        # The first leader has the token 1.
+        # Every real token is higher.
         token = 1 if bug == "token" else guard.token
         print(f"leads with token {token}", flush=True)
         await terminated.wait()

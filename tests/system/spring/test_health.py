@@ -70,6 +70,7 @@ def test_restored_cluster_needs_a_restart(stack: contextlib.ExitStack, boot: str
     replica.wait_for_problem(LIVENESS, "restart the program")
     wait_for_log(replica, "OtherClusterException")
     replica.stop()
+    cluster.operate("members", "resume-grants")
     ticks = shop.count("kind = 'tick'")
     shop.start("b")
     shop.wait_for("kind = 'tick'", ticks + 1)

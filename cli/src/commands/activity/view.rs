@@ -145,8 +145,8 @@ fn shard_warning(pool: &TroubledShards, now_ms: u64) -> String {
     }
     if let (Some(other), Some(holder)) = (pool.other_slots, &pool.other_holder) {
         troubles.push(format!(
-            "{} has the count {other}, and {} has {}, so they can process the same key; give \
-             all the same count.",
+            "{} has the count {other}, and {} has {}, so the first gets no shard until the others \
+             have stopped; outside a deployment, give all the same count.",
             quoted(holder),
             pool.holder.as_deref().map_or("another worker".to_owned(), quoted),
             pool.slots,

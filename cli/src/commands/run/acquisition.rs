@@ -80,16 +80,11 @@ impl Request<'_> {
         let (acquisition, notice) = if self.args.quiet {
             (self.acquire().await, Notice::Omitted)
         } else {
-            with_notice(self.acquire(), leases, Some(self.holder), text).await
+            with_notice(self.acquire(), leases, slots, Some(self.holder), text).await
         };
-        if let Ok(Acquisition::Held(held)) = &acquisition {
+        if let (Ok(Acquisition::Held(held)), Notice::Printed) = (&acquisition, notice) {
             for guard in held.named() {
-                if notice == Notice::Printed {
-                    say(format!("holding {} under token {}", quoted(guard.grant().name()), guard.token()));
-                }
-                if let Some(warning) = guard.pool_warning() {
-                    say(format!("warning: {warning}"));
-                }
+                say(format!("holding {} under token {}", quoted(guard.grant().name()), guard.token()));
             }
         }
         match acquisition {

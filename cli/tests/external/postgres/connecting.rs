@@ -85,7 +85,6 @@ fn role_with_asynchronous_commits_loses_no_lease() {
     let (folder, mut database) = (Folder::new(), Database::start_with(&options).unwrap());
     database.psql("ALTER ROLE postgres SET synchronous_commit = off").unwrap();
     let server = folder.serve_store(&database.url());
-    assert!(server.log().contains("synchronous_standby_names"), "a missing standby is logged");
     let held = server.claim("a");
     drop(server);
     database.crash().unwrap();
@@ -138,10 +137,8 @@ fn server_works_if_the_timeline_cannot_be_read() {
         CREATE FUNCTION pg_catalog.pg_current_wal_lsn() RETURNS pg_lsn LANGUAGE plpgsql
         AS $$ BEGIN RAISE 'wal_level must be set to logical' USING ERRCODE = '55000'; END $$";
     database.psql(sql).unwrap();
-    let url = database.url() + "?silence_warnings=synchronous_standby_names";
+    let url = database.url() + "?lossless=true";
     let (leader, follower) = leader_and_follower(&folder, &url);
-    let log = leader.log();
-    assert!(log.contains("silence_warnings=timeline") && !log.contains("no synchronous standby"), "{log}");
     let held = follower.claim("a");
     drop(leader);
     assert!(follower.claim("b") > held);

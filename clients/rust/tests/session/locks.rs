@@ -289,25 +289,15 @@ async fn long_timeout_waits_one_day_at_a_time() {
 }
 
 #[tokio::test]
-async fn slot_warns_about_a_larger_pool() {
+async fn slot_is_released_with_the_instance_of_its_acquire() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let held = json!({"holder": "w", "token": "2", "ttl_ms": 1, "remaining_ms": 1, "confirmed": true});
-    let held =
-        reply(json!({"lease": {"namespace": "default", "name": "a/3", "held": held, "revision": "1"}}));
-    for (token, beyond, holder) in
-        [(5, held, Some("w")), (6, lease("a/3"), None), (7, no(Code::Forbidden), None)]
-    {
-        let slot = wire::Grant { slot: Some(1), confirmed: false, ..grant("a/1", token) };
-        let replies = [Reply::Granted(slot), Reply::Granted(grant("a/1", token)), beyond];
-        let (guard, calls) = exchange(&mut peer, session.hold_slot(acquire(), 3), &replies).await;
-        let (Ok(guard), [Call::Acquire(acquire), _, Call::Get(get)]) = (guard, &calls[..]) else {
-            panic!("{calls:?}")
-        };
-        assert_eq!((guard.slot(), get.name.as_str()), (Some(1), "a/3"));
-        assert_eq!(guard.pool_warning().map(|warning| warning.holder.as_str()), holder);
-        let (_, calls) = exchange(&mut peer, guard.release(), &[released(token)]).await;
-        assert!(matches!(&calls[0], Call::Release(it) if it.instance == acquire.instance));
-    }
+    let slot = wire::Grant { slot: Some(1), confirmed: false, ..grant("a/1", 5) };
+    let replies = [Reply::Granted(slot), Reply::Granted(grant("a/1", 5))];
+    let (guard, calls) = exchange(&mut peer, session.hold_slot(acquire(), 3), &replies).await;
+    let (Ok(guard), [Call::Acquire(acquire), _]) = (guard, &calls[..]) else { panic!("{calls:?}") };
+    assert_eq!(guard.slot(), Some(1));
+    let (_, calls) = exchange(&mut peer, guard.release(), &[released(5)]).await;
+    assert!(matches!(&calls[0], Call::Release(it) if it.instance == acquire.instance));
 }
 
 #[tokio::test]

@@ -34,7 +34,7 @@ const DELAYABLE_EXTEND: u8 = 6;
 // These lists are the wire format. A message that uses a newer field needs a new tag, or
 // must be sent as JSON.
 records! {
-    Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms }
+    Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms; lacks manual }
     Extend { namespace, name, token, instance, ttl_ms, value, deadline_ms; lacks patience_ms }
     Release { namespace, name, token, instance, cooldown_ms, deadline_ms }
     Grant { namespace, name, slot, token, ttl_ms, hold_ms, extend_after_ms, confirmed }
@@ -44,7 +44,7 @@ records! {
 /// Appends a call to `output`. Returns false, and appends nothing, if it has no binary form.
 pub fn encode_call(id: u64, call: &Call, output: &mut Vec<u8>) -> bool {
     write_frame(id, output, |output| match call {
-        Call::Claim(claim) => write_tagged(CLAIM, claim, output),
+        Call::Claim(claim) => !claim.manual && write_tagged(CLAIM, claim, output),
         Call::Extend(extend) => write_extend(extend, output),
         Call::Release(release) => write_tagged(RELEASE, release, output),
         Call::Bulk(steps) => write_bulk(steps, write_step, output),
@@ -128,7 +128,7 @@ fn write_bulk<T>(items: &[T], write: impl Fn(&T, &mut Vec<u8>) -> bool, output: 
 
 fn write_step(step: &Step, output: &mut Vec<u8>) -> bool {
     match step {
-        Step::Claim(claim) => write_tagged(CLAIM, claim, output),
+        Step::Claim(claim) => !claim.manual && write_tagged(CLAIM, claim, output),
         Step::Extend(extend) => write_extend(extend, output),
         Step::Release(release) => write_tagged(RELEASE, release, output),
     }

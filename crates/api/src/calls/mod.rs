@@ -82,6 +82,8 @@ calls! {
     Namespaces(ChangeNamespaces) -> Namespaces, write_if_change, deadline_ms;
     /// Answered by `upgraded`.
     Upgrade(Upgrade) -> Upgraded, write, deadline_ms;
+    /// Answered by `done`.
+    ResumeGrants(ResumeGrants) -> Done, write, deadline_ms;
     /// Up to 10,000 steps in one frame. Answered by `bulk`, with one outcome per step, in order.
     Bulk(Vec<Step>) -> Bulk, write;
     /// Cancels a wait, an acquire or a watch. Answered by `cancelled`; the cancelled call gets no

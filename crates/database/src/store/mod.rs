@@ -19,14 +19,12 @@ use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;
 
 use crate::about::{Owner, Purpose};
-use crate::connect::{connect, within};
 use crate::connection::Connection;
-use crate::durability::{self, DurabilityWarning};
 use crate::error::Error;
 use crate::probe;
 use crate::schema::qualify;
 use crate::session::Session;
-use crate::setup::{IfEmpty, SETUP_TIME_MAX, prepare};
+use crate::setup::{IfEmpty, prepare};
 use crate::url::Url;
 use values::{LogInstance, Parameter, bigint, bytea, text, uuid};
 
@@ -110,14 +108,6 @@ impl Postgres {
         lock(&self.last_error).clone()
     }
 
-    /// The ways in which the database can lose commits or hide a loss, unless the URL silences them.
-    ///
-    /// # Errors
-    /// The database is unreachable.
-    pub async fn durability_warnings(&self) -> Result<Vec<DurabilityWarning>, Error> {
-        within(SETUP_TIME_MAX, durability::warnings(&connect(&self.url).await?, &self.url)).await
-    }
-
     /// Runs one statement in one round trip, and converts its response after the commit.
     fn call<T: 'static>(
         &self,
@@ -150,6 +140,10 @@ impl Postgres {
 }
 
 impl Database for Postgres {
+    fn is_lossless(&self) -> bool {
+        self.url.is_lossless()
+    }
+
     fn append(&self, append: Append) -> DatabaseFuture<AppendOutcome> {
         let Append { after, term, leader, timeline, body } = append;
         let numbers = [after.index, after.term, after.leader, term, leader].map(bigint);

@@ -21,7 +21,6 @@ async fn connections_follow_a_promotion_but_the_old_term_does_not() {
     assert_eq!(Postgres::open(&url(standby.url()), None).await.unwrap_err().kind(), ErrorKind::ReadOnly);
     let store =
         open(format!("postgres://postgres@127.0.0.1:{},127.0.0.1:{}", standby.port(), primary.port())).await;
-    assert_eq!(store.durability_warnings().await, Ok(vec![]));
     commit(&store, 1).await;
     let before = store.look().await.unwrap().identity;
 

@@ -2,10 +2,11 @@
 
 use std::fs;
 
+use database::check_durability;
 use database::temporary::Server;
 use replica::postgres::{Append, AppendOutcome, Database};
 
-use crate::support::{commit, entry, open, server_with};
+use crate::support::{commit, entry, open, server_with, url};
 
 /// Makes a built-in function raise an error. `CREATE OR REPLACE` would have no effect, because
 /// PostgreSQL finds built-in functions by their object id.
@@ -16,10 +17,6 @@ fn break_function(server: &Server, function: &str, result: &str, code: &str) {
          AS $$ BEGIN RAISE 'not on this service' USING ERRCODE = '{code}'; END $$"
     );
     server.psql(&sql).unwrap();
-}
-
-async fn warnings(url: &str) -> Vec<String> {
-    open(url).await.durability_warnings().await.unwrap().iter().map(ToString::to_string).collect()
 }
 
 #[tokio::test]
@@ -39,11 +36,9 @@ async fn function_that_raises_an_error_is_left_out_and_reported() {
     break_function(&server, "pg_control_system()", "TABLE (system_identifier bigint)", "0A000");
     assert_eq!(store.look().await.unwrap().identity.system, 0);
 
-    let url = server.url() + "?silence_warnings=synchronous_standby_names";
-    let [system, timeline] = warnings(&url).await.try_into().unwrap();
-    assert!(system.contains("0A000") && system.contains("restore"), "{system}");
-    assert!(timeline.contains("55000") && timeline.contains("failover"), "{timeline}");
-    assert!(warnings(&(url + ",timeline,system_identifier")).await.is_empty());
+    let refusal = check_durability(&url(server.url())).await.unwrap_err().to_string();
+    assert!(refusal.contains("0A000") && refusal.contains("55000"), "{refusal}");
+    assert_eq!(check_durability(&url(server.url() + "?lossless=true")).await, Ok(()));
 }
 
 /// Otherwise one cancelled statement would turn off the detection of failovers.
@@ -75,11 +70,13 @@ async fn role_that_may_end_no_session_gets_no_error() {
 }
 
 #[tokio::test]
-async fn only_the_named_warnings_are_silenced() {
-    let server = server_with("fsync = off\nfull_page_writes = off", "");
-    let url = server.url() + "?silence_warnings=fsync,synchronous_standby_names";
-    let [warning] = warnings(&url).await.try_into().unwrap();
-    assert!(warning.contains("silence_warnings=full_page_writes"), "{warning}");
+async fn each_unsafe_setting_is_refused_unless_the_database_is_declared_lossless() {
+    for setting in ["fsync = off", "full_page_writes = off"] {
+        let server = server_with(setting, "");
+        let refusal = check_durability(&url(server.url())).await.unwrap_err().to_string();
+        assert!(refusal.contains(setting) && refusal.contains("lossless=true"), "{refusal}");
+        assert_eq!(check_durability(&url(server.url() + "?lossless=true")).await, Ok(()));
+    }
 }
 
 /// The pooler discards prepared statements after each transaction.

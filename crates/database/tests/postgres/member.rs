@@ -104,6 +104,7 @@ pub(crate) fn claim(name: &str, value: Option<&str>) -> Claim {
         value: value.map(|value| Value::parse(value).unwrap()),
         instance: Instance(1),
         seq: Seq(1),
+        options: lease::GrantOptions::default(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Creating a schema, and refusing the wrong one.
 
 use database::temporary::Server;
-use database::{DurabilityWarning, ErrorKind, Postgres, Url, check_mirror, schema};
+use database::{ErrorKind, Postgres, Url, check_mirror, schema};
 use futures_util::future::join_all;
 use replica::postgres::{Append, AppendOutcome, Database, DatabaseErrorKind};
 
@@ -13,16 +13,9 @@ async fn refusal(url: &Url, cluster: Option<u128>) -> ErrorKind {
 
 #[tokio::test]
 async fn servers_that_start_together_form_one_cluster_and_lock_nothing_later() {
-    let server =
-        server_with("default_transaction_isolation = serializable\nfsync = off\nfull_page_writes = off", "");
+    let server = server_with("default_transaction_isolation = serializable", "");
     let stores = join_all((0..6).map(|_| open(server.url()))).await;
     assert!(stores.iter().all(|store| store.cluster() == stores[0].cluster()));
-    let warnings = [
-        DurabilityWarning::Fsync,
-        DurabilityWarning::FullPageWrites,
-        DurabilityWarning::NoSynchronousStandby,
-    ];
-    assert_eq!(stores[0].durability_warnings().await.unwrap(), warnings);
 
     let writer = admin(&server).await;
     query(&writer, "BEGIN; LOCK tenure.log, tenure.snapshot_parts, tenure.about IN EXCLUSIVE MODE").await;

@@ -2,7 +2,7 @@
 
 use lease::batches::Command;
 use lease::keys::{lease_name, marked_instance};
-use lease::{Claim, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
+use lease::{Claim, GrantOptions, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
 use replica::{GrantIdentity, Patience, Receipt};
 use tokio::time::Instant;
 
@@ -31,7 +31,15 @@ pub(crate) async fn claim<S: Service>(call: &Call<S>, id: i64, seconds: i64) -> 
         ttl::for_request(seconds, &call.handle().peek(|table, _| table.settings().of(call.namespace())))?;
     let id = if id == 0 { rand::random_range(1..=i64::MAX) } else { id };
     let (holder, instance) = (call.caller.holder().clone(), marked_instance(rand::random()));
-    let claim = Command::Claim(Claim { key: key(call, id), holder, instance, seq: Seq(1), ttl, value: None });
+    let claim = Command::Claim(Claim {
+        key: key(call, id),
+        holder,
+        instance,
+        seq: Seq(1),
+        ttl,
+        value: None,
+        options: GrantOptions::OF_PROGRAM,
+    });
     let receipt = call.handle().receipt(call.namespace(), &claim);
     let Decision { outcome, sent } = call.propose(claim, None, None).await?;
     match outcome {

@@ -4,12 +4,12 @@ use crate::batches::{Batch, Command, Request};
 use crate::codec::{Reader, Writer};
 use crate::versions::format_for;
 use crate::{
-    CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, CredentialId, DecodeError, Entity, GrantNext, Holder,
-    Instance, Namespace, Reason, Rename, RevokeWhen, Seq, Token, Unused, Value,
+    CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, CredentialId, DecodeError, Entity, GrantNext,
+    GrantOptions, Holder, Instance, Namespace, Reason, Rename, RevokeWhen, Seq, Token, Unused, Value,
 };
 
-/// The size of the smallest request: an `Initialize` without `not_after`.
-const REQUEST_BYTES_MIN: usize = 1 + 1 + 4;
+/// The size of the smallest request: a `ResumeGrants` without `not_after`.
+const REQUEST_BYTES_MIN: usize = 1 + 1;
 /// The minimum size of a claim.
 const CLAIM_BYTES_MIN: usize = 3 * 2 + 3 * 8 + 1;
 /// The minimum size of a change.
@@ -38,6 +38,10 @@ const RECLAIM_KEYSPACE: u8 = 20;
 const REPORT_ATTEMPT: u8 = 21;
 const CHANGE_JOB: u8 = 22;
 const RENAME: u8 = 23;
+const INITIALIZE_WITH_TOKEN: u8 = 24;
+const RESUME_GRANTS: u8 = 25;
+/// Added to a kind if the options of the command's grants follow it.
+const WITH_OPTIONS: u8 = 128;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -80,7 +84,7 @@ impl Batch {
             _ => None,
         };
         let versions = self.requests.iter().filter_map(|request| match &request.command {
-            Command::Initialize { cluster_version } => Some(*cluster_version),
+            Command::Initialize { cluster_version, .. } => Some(*cluster_version),
             Command::Set { changes, .. } => changes.iter().filter_map(of_change).max(),
             _ => None,
         });
@@ -108,9 +112,13 @@ impl Request {
 
 impl Writer<'_> {
     fn request(&mut self, request: &Request) {
-        self.u8(kind_of(&request.command));
+        let has_options = request.command.has_grant_options();
+        self.u8(kind_of(&request.command) + if has_options { WITH_OPTIONS } else { 0 });
         self.option(request.not_after, Writer::time);
         self.command(&request.command);
+        for options in request.command.grant_options().filter(|_| has_options) {
+            self.grant_options(options);
+        }
     }
 
     fn command(&mut self, command: &Command) {
@@ -161,7 +169,13 @@ impl Writer<'_> {
                 self.u32(changes.len() as u32);
                 changes.iter().for_each(|change| self.change(change));
             }
-            Command::Initialize { cluster_version } => self.u32(*cluster_version),
+            Command::Initialize { cluster_version, first_token } => {
+                self.u32(*cluster_version);
+                if let Some(token) = first_token {
+                    self.u64(token.as_u64());
+                }
+            }
+            Command::ResumeGrants => {}
             Command::Report { token, report } => {
                 self.u64(token.as_u64());
                 self.report(report);
@@ -256,7 +270,9 @@ fn kind_of(command: &Command) -> u8 {
         Command::ClaimAll(_) => CLAIM_ALL,
         Command::ExtendWithValue { .. } => EXTEND_WITH_VALUE,
         Command::ReleaseWithCooldown { .. } => RELEASE_WITH_COOLDOWN,
-        Command::Initialize { .. } => INITIALIZE,
+        Command::Initialize { first_token: None, .. } => INITIALIZE,
+        Command::Initialize { .. } => INITIALIZE_WITH_TOKEN,
+        Command::ResumeGrants => RESUME_GRANTS,
         Command::Report { .. } => REPORT,
         Command::ForgetJob { .. } => FORGET_JOB,
         Command::ReportAttempt { .. } => REPORT_ATTEMPT,
@@ -271,13 +287,22 @@ fn kind_of(command: &Command) -> u8 {
 
 impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
-        let kind = self.u8()?;
+        let byte = self.u8()?;
+        let (kind, has_options) = (byte % WITH_OPTIONS, byte >= WITH_OPTIONS);
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=RENAME).contains(&kind) {
+        if !(CLAIM..=RESUME_GRANTS).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
-        Ok(Request { not_after, command: self.command(kind)? })
+        let mut command = self.command(kind)?;
+        for options in command.grant_options_mut().filter(|_| has_options) {
+            *options = self.grant_options()?;
+        }
+        if command.has_grant_options() == has_options {
+            Ok(Request { not_after, command })
+        } else {
+            self.damaged()
+        }
     }
 
     fn command(&mut self, kind: u8) -> Result<Command, DecodeError> {
@@ -313,7 +338,11 @@ impl Reader<'_> {
             RELEASE_WITH_COOLDOWN => {
                 Command::ReleaseWithCooldown { token: self.token()?, cooldown: self.ttl()? }
             }
-            INITIALIZE => Command::Initialize { cluster_version: self.u32()? },
+            INITIALIZE => Command::Initialize { cluster_version: self.u32()?, first_token: None },
+            INITIALIZE_WITH_TOKEN => {
+                Command::Initialize { cluster_version: self.u32()?, first_token: Some(self.token()?) }
+            }
+            RESUME_GRANTS => Command::ResumeGrants,
             REPORT => Command::Report { token: self.token()?, report: self.report()? },
             FORGET_JOB => Command::ForgetJob { key: self.key()? },
             REPORT_ATTEMPT => Command::ReportAttempt {
@@ -349,6 +378,7 @@ impl Reader<'_> {
             seq: Seq(self.u64()?),
             ttl: self.ttl()?,
             value: self.option(|reader| reader.text(Value::stored))?,
+            options: GrantOptions::default(),
         })
     }
 

@@ -19,7 +19,9 @@
 //!          14  one of       name text, any other refusal
 //!          15  cluster version  needed u32, current u32
 //!          16  unchanged    revision i64           17  keys         error u8
-//!          18  not done
+//!          18  not done                           19  paused       remaining u64 ns
+//!          20  pool size    size u32              21  is pool      size u32
+//!          22  is no pool   holder text
 //! ```
 
 use super::{Reader, Writer};
@@ -143,6 +145,22 @@ impl Writer<'_> {
             Refusal::Late => self.u8(7),
             Refusal::Retry => self.u8(8),
             Refusal::NotDone => self.u8(18),
+            Refusal::Paused { remaining } => {
+                self.u8(19);
+                self.ttl(*remaining);
+            }
+            Refusal::PoolSize { size } => {
+                self.u8(20);
+                self.u32(*size);
+            }
+            Refusal::IsPool { size } => {
+                self.u8(21);
+                self.u32(*size);
+            }
+            Refusal::IsNoPool { holder } => {
+                self.u8(22);
+                self.text(holder.as_str());
+            }
             Refusal::Ttl { ttl, min, max } => {
                 self.u8(9);
                 [ttl, min, max].into_iter().for_each(|ttl| self.ttl(*ttl));
@@ -251,6 +269,10 @@ impl Reader<'_> {
             15 => Refusal::ClusterVersion { needed: self.u32()?, current: self.u32()? },
             16 => Refusal::Unchanged { revision: self.i64()? },
             18 => Refusal::NotDone,
+            19 => Refusal::Paused { remaining: self.ttl()? },
+            20 => Refusal::PoolSize { size: self.u32()? },
+            21 => Refusal::IsPool { size: self.u32()? },
+            22 => Refusal::IsNoPool { holder: self.text(Holder::stored)? },
             17 => match KeyError::KNOWN.get(usize::from(self.u8()?)) {
                 Some(error) => Refusal::Keys(*error),
                 None => return self.damaged_before(1),

@@ -2,8 +2,8 @@
 
 use crate::codec::{Reader, Writer};
 use crate::{
-    Credential, DecodeError, Holder, Instance, Key, Name, Namespace, NamespaceSettings, Role, SecretHash,
-    Successor, Time, Ttl,
+    Credential, DecodeError, GrantOptions, Holder, Instance, Key, Name, Namespace, NamespaceSettings,
+    POOL_SLOTS_MAX, Role, SecretHash, Successor, Time, Ttl,
 };
 
 /// The size of the shortest encoded name.
@@ -31,6 +31,11 @@ impl Writer<'_> {
         self.u64(successor.instance.0);
         self.ttl(successor.ttl);
         self.ttl(successor.confirm);
+    }
+
+    pub(crate) fn grant_options(&mut self, options: GrantOptions) {
+        self.u8(u8::from(options.needs_instance));
+        self.option(options.pool_size, Writer::u32);
     }
 
     pub(crate) fn limits(&mut self, limits: &NamespaceSettings) {
@@ -94,7 +99,14 @@ impl Reader<'_> {
             instance: Instance(self.u64()?),
             ttl: self.ttl()?,
             confirm: self.ttl()?,
+            options: GrantOptions::default(),
         })
+    }
+
+    pub(crate) fn grant_options(&mut self) -> Result<GrantOptions, DecodeError> {
+        let options = GrantOptions { needs_instance: self.flag()?, pool_size: self.option(Reader::u32)? };
+        let is_valid = options.pool_size.is_none_or(|size| (1..=POOL_SLOTS_MAX).contains(&size));
+        if is_valid { Ok(options) } else { self.damaged_before(4) }
     }
 
     pub(crate) fn limits(&mut self) -> Result<NamespaceSettings, DecodeError> {

@@ -12,7 +12,15 @@ fn namespace() -> Namespace {
 fn claim(name: &str) -> Claim {
     let key = Key { namespace: namespace(), name: Name::unchecked(name) };
     let holder = Holder::unchecked("h");
-    Claim { key, holder, instance: Instance(1), seq: Seq(1), ttl: TTL_DEFAULT, value: None }
+    Claim {
+        key,
+        holder,
+        instance: Instance(1),
+        seq: Seq(1),
+        ttl: TTL_DEFAULT,
+        value: None,
+        options: GrantOptions::default(),
+    }
 }
 
 fn apply(table: &mut Table, command: Command) -> Option<Refusal> {

@@ -130,6 +130,12 @@ impl Decoder {
         if self.table.settings.cluster_version >= INVITATIONS_SINCE {
             self.invitations(reader)?;
         }
+        if self.table.settings.can_pause() {
+            self.table.paused_until = reader.option(Reader::time)?;
+            if self.table.paused_until.is_some_and(|until| until < self.table.now) {
+                return reader.damaged_before(8);
+            }
+        }
         Ok(())
     }
 
@@ -209,10 +215,13 @@ impl Decoder {
     fn leases(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
         for _ in 0..reader.count(LEASE_BYTES_MIN)? {
             let mut rank = 0;
-            let (slot, lease) = reader.lease(|number| {
+            let (slot, mut lease) = reader.lease(|number| {
                 rank = number as usize;
                 self.spaces.get(number as usize).map(|(space, _)| *space)
             })?;
+            if self.table.settings.has_grant_options() {
+                reader.lease_options(&mut lease)?;
+            }
             if slot < self.next_slot || slot >= SLOTS_MAX || !self.enter(slot, &lease) {
                 return reader.damaged();
             }
@@ -246,7 +255,7 @@ impl Decoder {
         {
             return false;
         }
-        table.count_record(lease);
+        table.count_record(slot, lease);
         if let Some(due) = lease.due() {
             table.deadlines.place(slot, due);
         }

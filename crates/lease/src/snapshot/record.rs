@@ -51,6 +51,16 @@ impl Writer<'_> {
         }
     }
 
+    /// Writes the options of the grant and of its successor, for those that exist.
+    pub(crate) fn lease_options(&mut self, lease: &Lease) {
+        if lease.grant.is_some() {
+            self.grant_options(lease.options());
+        }
+        if let Some(heir) = lease.revoked().and_then(|revoked| revoked.heir.as_ref()) {
+            self.grant_options(heir.options);
+        }
+    }
+
     fn grant(&mut self, holder: &str, grant: &Grant) {
         self.text(holder);
         self.u64(grant.instance.0);
@@ -178,6 +188,16 @@ impl Reader<'_> {
             }
         }
         Ok((slot, lease))
+    }
+
+    pub(crate) fn lease_options(&mut self, lease: &mut Lease) -> Result<(), DecodeError> {
+        if lease.grant.is_some() {
+            lease.set_options(self.grant_options()?);
+        }
+        if let Some(heir) = lease.extras.as_mut().and_then(|extras| extras.revoked.as_mut()?.heir.as_mut()) {
+            heir.options = self.grant_options()?;
+        }
+        Ok(())
     }
 
     fn grant(&mut self) -> Result<Grant, DecodeError> {

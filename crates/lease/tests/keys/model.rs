@@ -47,7 +47,13 @@ impl Run {
         let (token, key) = (random.token(), name(&format!("{space}{}", random.below(3))));
         let ttl = Ttl::from_millis(random.pick(&[1_000, 3_000]));
         let (holder, instance) = (Holder::parse("h").unwrap(), Instance(1));
-        let to = Successor { holder: holder.clone(), instance, ttl, confirm: CONFIRM_MIN };
+        let to = Successor {
+            holder: holder.clone(),
+            instance,
+            ttl,
+            confirm: CONFIRM_MIN,
+            options: GrantOptions::default(),
+        };
         let (entity, why) = (Entity::parse("e").unwrap(), Reason::parse("why").unwrap());
         match random.below(30) {
             _ if self.twin.floor == 0 && random.one_in(3) => {
@@ -55,7 +61,15 @@ impl Run {
             }
             0..6 => {
                 let seq = Seq(self.twin.revision + 1);
-                Command::Claim(Claim { key, holder, instance, seq, ttl, value: None })
+                Command::Claim(Claim {
+                    key,
+                    holder,
+                    instance,
+                    seq,
+                    ttl,
+                    value: None,
+                    options: GrantOptions::default(),
+                })
             }
             6 | 7 => Command::Extend { token, ttl },
             8 => Command::Release { token },

@@ -65,7 +65,13 @@ impl<'a> Args<'a> {
         let Some(holder) = self.key("to") else { return Ok(None) };
         let ttl = self.ttl("ttl")?.unwrap_or(Ttl::from_millis(10_000));
         let confirm = self.ttl("confirm")?.unwrap_or(Ttl::from_millis(2_000));
-        Ok(Some(Successor { holder: Holder::parse(holder)?, instance: self.instance()?, ttl, confirm }))
+        Ok(Some(Successor {
+            holder: Holder::parse(holder)?,
+            instance: self.instance()?,
+            ttl,
+            confirm,
+            options: GrantOptions::default(),
+        }))
     }
 }
 
@@ -125,7 +131,9 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
         "unpin" => Command::Unpin { key: args.lease()?, entity: args.entity()? },
         "rename" => rename(args)?,
         "set" => set(args)?,
-        "initialize" => Command::Initialize { cluster_version: args.needed("cluster")?.parse()? },
+        "initialize" => {
+            Command::Initialize { cluster_version: args.needed("cluster")?.parse()?, first_token: None }
+        }
         other => return Err(format!("there is no command {other}").into()),
     })
 }
@@ -140,6 +148,7 @@ fn claim(args: &mut Args<'_>, next_seq: &mut u64) -> Result<Command> {
         seq: Seq(seq),
         ttl: args.ttl("ttl")?.unwrap_or(Ttl::from_millis(10_000)),
         value: args.key("value").map(Value::parse).transpose()?,
+        options: GrantOptions::default(),
     };
     let mut claims = vec![first.clone()];
     while let Ok(text) = args.positional() {

@@ -96,6 +96,10 @@ fn refused(refusal: &Refusal) -> String {
         Refusal::NeverGiven { newest: None } => "never given, nor was any other".into(),
         Refusal::Ending { deadline } => format!("ending at {}", time(*deadline)),
         Refusal::NotDone => "not done".into(),
+        Refusal::Paused { remaining } => format!("paused for {}", ttl(*remaining)),
+        Refusal::PoolSize { size } => format!("its pool has the size {size}"),
+        Refusal::IsPool { size } => format!("a pool of {size}"),
+        Refusal::IsNoPool { holder } => format!("its pool's name is held by {holder}"),
         Refusal::Late => "late".into(),
         Refusal::Retry => "retry".into(),
         Refusal::Ttl { ttl: it, min, max } => {

@@ -260,6 +260,7 @@ impl Queue {
             timeout_ms: None,
             standby: None,
             direct: None,
+            manual: false,
         });
         let sender = self.sender.clone();
         let task = tokio::spawn(async move {

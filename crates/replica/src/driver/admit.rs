@@ -6,10 +6,11 @@
 use std::sync::Arc;
 
 use lease::batches::Command;
-use lease::{Claim, GrantOwner, Holder, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl};
+use lease::{Claim, Holder, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl};
 
 use super::Driver;
 use super::barriers::{BarrierWaiter, IndexFuture};
+use super::cluster_version::drop_unsupported_options;
 use super::credentials::is_revoked;
 use super::role::Role;
 use crate::batching::batch::{Origin, PendingCommand};
@@ -17,7 +18,7 @@ use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::PendingWatch;
 use crate::queue::{confirm, is_transient, names_successor};
-use crate::request::{GrantIdentity, TransferPolicy};
+use crate::request::TransferPolicy;
 use crate::response::{Answer, TokenMismatch, Unavailable, send_all};
 use crate::shared::State;
 
@@ -217,14 +218,14 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
         return Check::Revoked;
     }
     let command = &mut pending.request.command;
+    drop_unsupported_options(&state.table, command);
     // All waiting commands are checked in one step, so the dry runs of many scans would delay extends.
     if matches!(command, Command::Txn(txn) if txn.scans()) {
         return Check::Passes;
     }
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
-    if let (Some(named), Some(token)) = (&pending.expected_grant, command.token())
-        && let Some(grant) = state.table.grant_owner(token)
-        && let Some(mismatch) = grant_mismatch(named, grant).or_else(|| holder_mismatch(state, named, token))
+    if let Some(named) = &pending.expected_grant
+        && let Some(mismatch) = named.mismatch(&state.table, command)
     {
         let grant = state.table.get(&named.key).and_then(|lease| lease.grant);
         return Check::NotYours { mismatch, held: grant.map(|grant| (grant.holder, grant.token)) };
@@ -309,21 +310,4 @@ pub(super) fn first_claim_ttl(state: &State, id: u64, claim: &Claim) -> Ttl {
     }
     let least = state.table.settings().of(&claim.key.namespace).ttl_min;
     confirm(claim.ttl).max(least).min(claim.ttl)
-}
-
-/// How a grant differs from the lease and instance that the caller named, if it does.
-fn grant_mismatch(named: &GrantIdentity, grant: GrantOwner<'_>) -> Option<TokenMismatch> {
-    match named.instance {
-        _ if !grant.is_of(&named.key) => Some(TokenMismatch::OtherLease),
-        Some(named) if named != grant.instance => Some(TokenMismatch::OtherInstance),
-        _ => None,
-    }
-}
-
-/// Reports a mismatch if the caller may act for only one holder and the grant belongs to another.
-/// An ended grant has no holder.
-fn holder_mismatch(state: &State, named: &GrantIdentity, token: Token) -> Option<TokenMismatch> {
-    let only = named.holder.as_ref()?;
-    let (_, grant) = state.table.grant(token)?;
-    (grant.holder != *only).then_some(TokenMismatch::OtherInstance)
 }

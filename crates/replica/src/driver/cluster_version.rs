@@ -2,7 +2,7 @@
 //! previous release.
 
 use lease::batches::Command;
-use lease::{DEADLINE_DEFAULT, Outcome};
+use lease::{DEADLINE_DEFAULT, GrantOptions, Outcome, Table};
 
 use super::Driver;
 use crate::batching::batch::PendingCommand;
@@ -21,7 +21,7 @@ impl<E: Engine> Driver<E> {
         }
         let state = self.shared.state();
         let cluster_version = state.first_version;
-        let command = Command::Initialize { cluster_version };
+        let command = Command::initialize(cluster_version, state.first_token);
         leader.is_initializing = state.table.settings().cluster_version < cluster_version
             && state.table.predict_refusal(state.table.now(), &command).is_none();
         drop(state);
@@ -41,5 +41,14 @@ impl<E: Engine> Driver<E> {
         let state = self.shared.state();
         let refusal = state.table.settings().require(command.since()).err()?;
         Some(Answer::Decided { outcome: Outcome::Refused(refusal), at: state.reading() })
+    }
+}
+
+/// Resets the options of a command's grants if the cluster version cannot record them.
+pub(super) fn drop_unsupported_options(table: &Table, command: &mut Command) {
+    if !table.settings().has_grant_options() {
+        for options in command.grant_options_mut() {
+            *options = GrantOptions::default();
+        }
     }
 }

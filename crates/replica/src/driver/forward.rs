@@ -18,6 +18,7 @@ use std::time::Duration;
 use lease::{BATCH_COMMANDS_MAX, Ttl};
 
 use super::barriers::{BarrierWaiter, IndexFuture};
+use super::cluster_version::drop_unsupported_options;
 use super::role::Role;
 use super::{Driver, RETRY_DELAY};
 use crate::batching::batch::{Lane, Origin, PendingCommand};
@@ -191,8 +192,11 @@ impl<E: Engine> Driver<E> {
         }
         self.reject_forwarded();
         let mut unchecked = std::mem::take(&mut self.unchecked);
-        for pending in unchecked.drain(..) {
+        for mut pending in unchecked.drain(..) {
             debug_assert!(pending.is_own(), "forwarded commands were already rejected");
+            if pending.request.command.has_grant_options() {
+                drop_unsupported_options(&self.shared.state().table, &mut pending.request.command);
+            }
             // This member may lag behind an upgrade, so only a barrier can confirm the refusal.
             if self.version_refusal(&pending.request.command).is_some() {
                 self.barriers.push(BarrierWaiter::Refusal(pending));

@@ -29,7 +29,7 @@ use crate::request::{Proposal, Read};
 
 fn initialized_table() -> Table {
     let mut table = Table::new(0);
-    let initialize = Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN };
+    let initialize = Command::initialize(lease::CLUSTER_VERSION_KNOWN, None);
     table.apply_batch(0, &Batch::new(0, lease::Time::ZERO, 0, vec![Request::new(None, initialize)]));
     table
 }
@@ -134,6 +134,7 @@ fn claim() -> Claim {
         seq: Seq(1),
         ttl: Ttl::from_millis(10_000),
         value: None,
+        options: lease::GrantOptions::default(),
     }
 }
 

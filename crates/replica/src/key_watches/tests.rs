@@ -20,7 +20,7 @@ fn namespace() -> Namespace {
 impl Rig {
     fn new() -> Rig {
         let mut rig = Rig { table: Table::new(0), watches: KeyWatches::default(), woken: Arc::default() };
-        rig.apply(Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN });
+        rig.apply(Command::initialize(CLUSTER_VERSION_KNOWN, None));
         rig
     }
 

@@ -6,7 +6,8 @@
 //!           kind u8, content
 //! content   0 heartbeat  nothing
 //!           1 batch      lease::batches::Batch's bytes
-//!           2 begin      lost u8: 1 if the database may have lost entries before this one
+//!           2 begin      lost u8: 1 if the database may have lost entries before this one. From
+//!                        cluster version 14 on also 2: the same, then the pause of new grants u64 ns
 //!           3 over       present u8, and if it is 1, the successor's id u64
 //! ```
 //!
@@ -18,8 +19,8 @@
 
 use std::sync::Arc;
 
-use lease::DecodeError;
 use lease::batches::Batch;
+use lease::{DecodeError, Ttl};
 
 use super::database::DatabaseIdentity;
 use crate::codec::Reader;
@@ -32,6 +33,7 @@ const HEARTBEAT: u8 = 0;
 const BATCH: u8 = 1;
 const BEGIN: u8 = 2;
 const OVER: u8 = 3;
+const LOST_WITH_PAUSE: u8 = 2;
 
 /// The decoded body of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +56,8 @@ pub enum Content {
     Begin {
         /// Whether the database may have lost entries.
         lost: bool,
+        /// How long new grants are paused. Zero unless `lost`.
+        pause: Ttl,
     },
     /// The last entry of a term that its leader ends voluntarily.
     Over {
@@ -76,7 +80,11 @@ impl Body {
                 to.push(BATCH);
                 batch.encode(&mut to);
             }
-            Content::Begin { lost } => to.extend([BEGIN, u8::from(*lost)]),
+            Content::Begin { lost, pause: Ttl::ZERO } => to.extend([BEGIN, u8::from(*lost)]),
+            Content::Begin { pause, .. } => {
+                to.extend([BEGIN, LOST_WITH_PAUSE]);
+                put_u64(pause.as_nanos(), &mut to);
+            }
             Content::Over { successor } => {
                 to.push(OVER);
                 put_option(successor.as_ref(), &mut to, |id, to| put_u64(*id, to));
@@ -107,7 +115,14 @@ impl Body {
         let content = match from.u8()? {
             HEARTBEAT => Content::Heartbeat,
             BATCH => Content::Batch(Arc::new(Batch::decode(from.rest())?)),
-            BEGIN => Content::Begin { lost: from.flag()? },
+            BEGIN => match from.u8()? {
+                lost @ (0 | 1) => Content::Begin { lost: lost == 1, pause: Ttl::ZERO },
+                LOST_WITH_PAUSE => match Ttl::from_nanos(from.u64()?) {
+                    Ttl::ZERO => return Err(from.damaged()),
+                    pause => Content::Begin { lost: true, pause },
+                },
+                _ => return Err(from.damaged()),
+            },
             OVER => Content::Over { successor: option(&mut from, |from| from.u64())? },
             _ => return Err(from.damaged()),
         };
@@ -125,7 +140,7 @@ mod tests {
 
     #[test]
     fn layout_is_stable() {
-        let bytes = body(Content::Begin { lost: true }).encode();
+        let bytes = body(Content::Begin { lost: true, pause: Ttl::ZERO }).encode();
         assert_eq!(bytes[CHECKSUM_BYTES..], [1, 7, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, 9, 0, 0, 0, 2, 1]);
     }
 
@@ -135,7 +150,8 @@ mod tests {
         let contents = [
             Content::Heartbeat,
             Content::Batch(Arc::new(tick)),
-            Content::Begin { lost: false },
+            Content::Begin { lost: false, pause: Ttl::ZERO },
+            Content::Begin { lost: true, pause: lease::GRANT_PAUSE },
             Content::Over { successor: None },
             Content::Over { successor: Some(4) },
         ];

@@ -30,6 +30,9 @@ pub type DatabaseFuture<T> = Pin<Box<dyn Future<Output = Result<T, DatabaseError
 /// The tables of one cluster. The schema exists, and a new log has the entry `(0, 0, 0)` with an
 /// empty body.
 pub trait Database: Send + Sync + 'static {
+    /// Whether the operator has declared that a failover of this database loses no commit.
+    fn is_lossless(&self) -> bool;
+
     /// Appends an entry directly after `append.after`, if the log has that entry and the database
     /// is on `append.timeline`. The statement locks that entry against a concurrent clean-up.
     ///

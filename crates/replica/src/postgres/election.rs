@@ -42,6 +42,15 @@ impl Tip {
     }
 }
 
+/// The pause of new grants that a term begins with if the database may have lost entries.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct PausePolicy {
+    /// Zero if the cluster version has no pause.
+    pub(super) length: Ttl,
+    /// Whether the operator has declared that a failover loses no commit.
+    pub(super) is_lossless: bool,
+}
+
 /// One server's part in elections.
 #[derive(Debug)]
 pub(super) struct Election {
@@ -62,6 +71,8 @@ pub(super) struct Election {
     attempt: Option<Append>,
     /// Shrinks the measured silence.
     pub(super) slowdown: Slowdown,
+    /// Set it before each call of [`Election::first_entry`].
+    pub(super) pause: PausePolicy,
 }
 
 impl Election {
@@ -76,6 +87,7 @@ impl Election {
             lost_in: None,
             attempt: None,
             slowdown: Slowdown::NONE,
+            pause: PausePolicy::default(),
         }
     }
 
@@ -139,7 +151,15 @@ impl Election {
         {
             self.seen_term = self.seen_term.max(clock);
         }
-        let body = Body { identity, content: Content::Begin { lost } };
+        // The declaration covers neither a restored dump, nor a loss that this server has seen.
+        let is_failover =
+            |body: &Body| DatabaseIdentity { timeline: identity.timeline, ..body.identity } == identity;
+        let is_excused = self.pause.is_lossless
+            && self.discarded_term.is_none()
+            && tip.body.as_ref().is_some_and(is_failover);
+        let pauses = lost && !is_excused && !lease::planted!(NoPauseAfterFailover);
+        let pause = if pauses { self.pause.length } else { Ttl::ZERO };
+        let body = Body { identity, content: Content::Begin { lost, pause } };
         let bytes = body.encode().into();
         // An id must never stand for two different entries, so only an identical attempt may repeat
         // its term.

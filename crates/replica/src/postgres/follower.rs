@@ -160,11 +160,14 @@ impl<W: World> Follower<W> {
 
     fn apply(&mut self, id: EntryId, body: Body, bytes: usize, confirms: bool) {
         // Do not warn about past failovers while replaying the log.
-        if self.known_end.is_some() && matches!(body.content, Content::Begin { lost: true }) {
+        if self.known_end.is_some()
+            && let Content::Begin { lost: true, pause } = body.content
+        {
             tracing::warn!(
                 term = id.term,
+                pause_ms = pause.as_millis(),
                 "this term began after a failover or restore of the database, which may have lost \
-                 commits: every grant gets its whole ttl again, and watches restart"
+                 commits: every grant gets its whole ttl again, new grants wait for pause_ms, and watches restart"
             );
         }
         let result = self.machine.apply(id, body, bytes);
@@ -269,7 +272,10 @@ impl<W: World> Follower<W> {
             self.checked_tip = Some(tip.id);
             return Ok(());
         }
-        let epoch = self.context.shared.state().table.next_token().epoch();
+        let (epoch, can_pause) =
+            self.context.shared.peek(|table, _| (table.next_token().epoch(), table.settings().can_pause()));
+        self.election.pause.length = if can_pause { W::grant_pause() } else { Ttl::ZERO };
+        self.election.pause.is_lossless = self.context.database.is_lossless();
         let Some((append, body)) = self.election.first_entry(&self.machine.tip, epoch, status)? else {
             return Ok(());
         };
@@ -277,7 +283,7 @@ impl<W: World> Follower<W> {
         let outcome = candidate::append_first_entry::<W::Runtime>(&self.context, append).await;
         // The server that begins the first term creates the cluster.
         if self.machine.tip.body.is_none() && !matches!(outcome, Ok(AppendOutcome::Rejected)) {
-            self.context.shared.state().first_version = W::first_cluster_version();
+            self.context.shared.state().begin_cluster::<W>(W::first_cluster_version());
         }
         match outcome {
             Ok(AppendOutcome::Committed) => {

@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use lease::Table;
+use lease::{Table, Ttl};
 
 use super::body::{Body, Content};
 use super::context::Context;
@@ -41,7 +41,7 @@ impl<W: World> Machine<W> {
                 W::applied(me, id.into(), batch, &applied, &shared.state().table);
                 result = EntryResult { outcomes: applied.outcomes, reading };
             }
-            Content::Begin { lost } => self.begin_term(id, *lost),
+            Content::Begin { lost, pause } => self.begin_term(id, *lost, *pause),
             Content::Heartbeat | Content::Over { .. } => _ = shared.apply(id.into(), None),
         }
         self.snapshots.count_entry(bytes);
@@ -49,7 +49,7 @@ impl<W: World> Machine<W> {
         result
     }
 
-    fn begin_term(&self, id: EntryId, lost: bool) {
+    fn begin_term(&self, id: EntryId, lost: bool, pause: Ttl) {
         let begin = |state: &mut State| {
             state.applied = Some(id.into());
             state.rewinds += u64::from(lost);
@@ -58,6 +58,7 @@ impl<W: World> Machine<W> {
             }
             // No candidate uses a term of more than 31 bits.
             state.table.begin_term(id.term as u32, lost);
+            state.table.pause_grants(pause);
             W::term_begun(self.context.me.id, id.into(), lost, &state.table);
         };
         if lost {

@@ -60,7 +60,11 @@ impl Queue {
         {
             acquire.is_direct = false;
             acquire.slot_claim = Some(Box::new(SlotClaim { slot, applied: None }));
-            return Command::Claim(Claim { key: grant.key, ..acquire.claim.clone() });
+            return Command::Claim(Claim {
+                key: grant.key,
+                options: grant.to.options,
+                ..acquire.claim.clone()
+            });
         }
         Command::GrantNext(grant)
     }

@@ -51,6 +51,9 @@ impl Queue {
             return due;
         }
         applied.freed.iter().for_each(|key| self.queues.mark_freed(key));
+        if applied.has_resumed && !lease::planted!(WaitersSleepAfterPause) {
+            self.queues.mark_all_freed();
+        }
         let mut confirmed_tokens = BTreeSet::new();
         for event in &applied.events {
             match &event.what {
@@ -66,7 +69,10 @@ impl Queue {
                     confirmed_tokens.insert(*token);
                     self.on_confirmed(key, *token, table);
                 }
+                // A revoke can replace the successor that gave the pool its size.
+                EventKind::Ending { key, .. } => self.queues.mark_released(key),
                 EventKind::Ended { key, end } => {
+                    self.queues.mark_released(key);
                     // The table no longer has a grant that was confirmed and ended in one batch.
                     if confirmed_tokens.contains(&end.token) {
                         for (id, _) in self.queues.of(key) {
@@ -95,8 +101,11 @@ impl Queue {
         let (_, view) = table.grant(token)?;
         let grant = unconfirmed(&view);
         let identity = (view.holder, view.instance);
-        let id =
-            self.queues.get(queue)?.waiter(&identity).filter(|waiter| waiter.accepts(slot))?.acquire_id();
+        let waiter = self.queues.get(queue)?.waiter(&identity).filter(|waiter| waiter.accepts(slot))?;
+        if waiter.size().zip(view.options.pool_size).is_some_and(|(own, granted)| own != granted) {
+            return None;
+        }
+        let id = waiter.acquire_id();
         if let Some(acquire) = id.and_then(|id| self.acquires.get_mut(&id))
             && let Some(claim) = &mut acquire.slot_claim
         {

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Time, Token, Ttl};
+use lease::{
+    CONFIRM_MAX, CONFIRM_MIN, GrantNext, GrantOptions, Holder, Instance, Key, Seq, Successor, Time, Token,
+    Ttl,
+};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
@@ -33,6 +36,8 @@ pub(super) struct Waiter {
     pub(super) seq: Seq,
     pub(super) ttl: Ttl,
     pub(super) presence: Presence,
+    /// See [`GrantOptions::needs_instance`].
+    pub(super) needs_instance: bool,
     /// `None` in a lease's queue.
     pub(super) pool: Option<PoolRequest>,
     /// Whether the queue's `offers` name this waiter.
@@ -93,6 +98,20 @@ impl Waiter {
         self.pool.is_none_or(|pool| slot < pool.slots || lease::planted!(PoolSizeIgnored))
     }
 
+    /// Whether the waiter may be served from a pool of `size`, or from a lease's queue.
+    pub(super) fn fits(&self, size: Option<u32>) -> bool {
+        self.size() == size || lease::planted!(PoolSizeIgnored)
+    }
+
+    pub(super) fn size(&self) -> Option<u32> {
+        self.pool.map(|pool| pool.slots)
+    }
+
+    /// What its grant records, if the cluster version allows that.
+    pub(super) fn options(&self) -> GrantOptions {
+        GrantOptions { pool_size: self.size(), needs_instance: self.needs_instance }
+    }
+
     pub(super) fn is_live(&self) -> bool {
         matches!(self.presence, Presence::Connected(_))
     }
@@ -130,7 +149,7 @@ impl LeaseQueue {
         lease::planted!(SlotOfferNotMarked => waiter.has_offer = waiter.pool.is_none());
         self.offers.push((slot, waiter.identity.clone()));
         let ((holder, instance), ttl) = (waiter.identity.clone(), waiter.ttl);
-        let to = Successor { holder, instance, ttl, confirm: confirm(ttl) };
+        let to = Successor { holder, instance, ttl, confirm: confirm(ttl), options: waiter.options() };
         Some(GrantNext { key: key.clone(), to, seq: waiter.seq })
     }
 

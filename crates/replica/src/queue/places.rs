@@ -16,7 +16,7 @@
 
 use std::collections::BTreeSet;
 
-use lease::{ACQUIRES_MAX, Claim, Ttl};
+use lease::{ACQUIRES_MAX, Claim, GrantOptions, Ttl};
 
 use super::lease_queue::{Absence, Presence, Retention, Ticket, Waiter, WaiterId};
 use super::queues::{QueueId, Queues};
@@ -85,9 +85,13 @@ impl Queue {
         match acquire.retention.filter(|_| self.absent.len() < ACQUIRES_MAX) {
             Some(retention) => {
                 waiter.presence = Presence::Absent(retention);
-                self.absent.insert((retention.until, queue_id, ticket));
+                self.absent.insert((retention.until, queue_id.clone(), ticket));
             }
             None => self.queues.remove_waiter(&queue_id, ticket),
+        }
+        // It may have been the last waiter of the pool's size.
+        if acquire.pool.is_some() && self.queues.get(&queue_id).is_some() {
+            self.queues.mark_ready(queue_id);
         }
     }
 
@@ -153,7 +157,9 @@ impl Queue {
         let places = kept.into_iter().map(|(ticket, key, waiter, Retention { until, absence })| {
             let Waiter { identity: (holder, instance), seq, ttl, pool, .. } = waiter;
             let (key, holder) = (key.clone(), holder.clone());
-            let claim = Claim { key, holder, instance: *instance, seq: *seq, ttl: *ttl, value: None };
+            let options = GrantOptions { pool_size: None, ..waiter.options() };
+            let claim =
+                Claim { key, holder, instance: *instance, seq: *seq, ttl: *ttl, value: None, options };
             Place { claim, pool: *pool, ticket, absence, remaining: until.since(now) }
         });
         places.collect()
@@ -202,6 +208,7 @@ impl Queue {
             identity: identity.clone(),
             seq: claim.seq,
             ttl: claim.ttl,
+            needs_instance: claim.options.needs_instance,
             presence: Presence::Absent(Retention { until: now.after(remaining), absence }),
             pool,
             has_offer: false,

@@ -34,6 +34,8 @@ impl Queue {
         }
         let claim = &acquire.claim;
         let held = table.held_pool_slot(claim, pool.slots).filter(|_| !lease::planted!(HeldSlotIgnored));
+        // During a pause, the table may have a grant that a lost entry has ended.
+        let held = held.filter(|_| table.pause_left().is_none());
         // The limits may have changed since the holder got its slot.
         if held.as_ref().is_none_or(|(_, grant)| grant.ttl != claim.ttl) {
             table.settings().of(&claim.key.namespace).check_ttl(claim.ttl)?;

@@ -2,8 +2,12 @@
 //!
 //! The lease `gpu/1` can be granted from two queues: its own, and that of the pool `gpu`. Tickets
 //! are numbered across all queues, so the eligible waiter with the lowest ticket in either queue is
-//! served first. A pool's waiter is eligible if the slot is within its size, and no other slot is
-//! in flight for it.
+//! served first. A pool's waiter is eligible if it has the pool's size, and no other slot is in
+//! flight for it.
+//!
+//! A pool has one size at a time. That is the size which its held slots record. While none is held,
+//! the pool keeps its size as long as a waiter of that size is in line, and then takes that of the
+//! first waiter.
 //!
 //! Each pool tracks its *candidates*, the slots that may be free. Every free slot is a candidate,
 //! has a `GrantNext` in flight, or is delayed for an awaited waiter. So a pool never has to scan
@@ -11,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Filter, GrantNext, Key, Table};
+use lease::{Filter, GrantNext, GrantOptions, Key, Table};
 
 use super::lease_queue::{LeaseQueue, Ticket, Waiter};
 use crate::request::PoolRequest;
@@ -38,15 +42,40 @@ pub(super) struct Queues {
     pools: BTreeMap<Key, Pool>,
     /// The queues that must be checked for a grant.
     ready: BTreeSet<QueueId>,
+    /// Whether the cluster version allows options in a grant, as of the last search for ready grants.
+    has_options: bool,
 }
 
-#[derive(Default)]
 struct Pool {
     queue: LeaseQueue,
-    /// The largest size that a waiter has requested since the queue was created.
+    /// The size whose waiters are served. It changes only while no offer is in flight.
     size: u32,
+    /// The largest size that a waiter has had since the queue was created. An earlier leader's grant
+    /// can still give a slot of that size to its waiter.
+    largest: u32,
     /// The slots that may be free. All are below `size`.
     candidates: BTreeSet<u32>,
+}
+
+impl Pool {
+    fn new(size: u32) -> Pool {
+        Pool { queue: LeaseQueue::default(), size, largest: size, candidates: (0..size).collect() }
+    }
+
+    /// Adopts the size that is due. Returns false if that must wait for the offers in flight.
+    fn resize(&mut self, in_use: Option<u32>) -> bool {
+        let line = || self.queue.waiters.values().filter(|it| it.is_in_line()).filter_map(Waiter::size);
+        let wanted = || line().find(|size| *size == self.size).or_else(|| line().next());
+        let Some(size) = in_use.or_else(wanted).filter(|size| *size != self.size) else { return true };
+        lease::planted!(PoolKeepsSize if in_use.is_none() => return true);
+        if !self.queue.offers.is_empty() {
+            return false;
+        }
+        self.size = size;
+        self.largest = self.largest.max(size);
+        self.candidates = (0..size).collect();
+        true
+    }
 }
 
 impl Queues {
@@ -94,9 +123,8 @@ impl Queues {
         let Some(PoolRequest { slots, .. }) = request else {
             return self.leases.entry(key.clone()).or_default();
         };
-        let pool = self.pools.entry(key.clone()).or_default();
-        pool.candidates.extend(pool.size..slots);
-        pool.size = pool.size.max(slots);
+        let pool = self.pools.entry(key.clone()).or_insert_with(|| Pool::new(slots));
+        pool.largest = pool.largest.max(slots);
         &mut pool.queue
     }
 
@@ -123,18 +151,21 @@ impl Queues {
     pub(super) fn of(&self, key: &Key) -> impl Iterator<Item = (QueueId, u32)> + use<> {
         let own = self.leases.contains_key(key).then(|| (QueueId::Lease(key.clone()), 0));
         let pool = if self.pools.is_empty() { None } else { key.pool() };
-        let pool = pool.filter(|(pool, slot)| self.pools.get(pool).is_some_and(|pool| *slot < pool.size));
+        let pool = pool.filter(|(pool, slot)| self.pools.get(pool).is_some_and(|pool| *slot < pool.largest));
         own.into_iter().chain(pool.map(|(pool, slot)| (QueueId::Pool(pool), slot)))
     }
 
-    /// The waiters of one queue that accept `slot`, in order.
+    /// The waiters of one queue that have its size and accept `slot`, in order.
     pub(super) fn waiters<'a>(
         &'a self,
         id: &QueueId,
         slot: u32,
     ) -> impl Iterator<Item = (Ticket, &'a Waiter)> + use<'a> {
         let waiters = self.get(id).into_iter().flat_map(|queue| &queue.waiters);
-        waiters.filter(move |(_, waiter)| waiter.accepts(slot)).map(|(ticket, waiter)| (*ticket, waiter))
+        let size = if let QueueId::Pool(key) = id { self.pool(key).map(|(size, _)| size) } else { None };
+        waiters
+            .filter(move |(_, waiter)| waiter.fits(size) && waiter.accepts(slot))
+            .map(|(ticket, waiter)| (*ticket, waiter))
     }
 
     /// The first live or awaited waiter for the lease `key` that `is_wanted`.
@@ -159,13 +190,22 @@ impl Queues {
             queue.delayed.insert(key.clone());
             return None;
         }
-        queue.offer(ticket, slot, key)
+        let grant = queue.offer(ticket, slot, key)?;
+        Some(self.supported(grant))
     }
 
     /// Like [`Queues::grant_next`], but also grants to an awaited waiter.
     pub(super) fn grant_without_delay(&mut self, key: &Key) -> Option<GrantNext> {
         let (queue, slot, ticket) = self.next_turn(key)?;
-        queue.offer(ticket, slot, key)
+        let grant = queue.offer(ticket, slot, key)?;
+        Some(self.supported(grant))
+    }
+
+    fn supported(&self, mut grant: GrantNext) -> GrantNext {
+        if !self.has_options {
+            grant.to.options = GrantOptions::default();
+        }
+        grant
     }
 
     /// The queue, slot and ticket of the first eligible waiter of `key`. `None` while a grant of
@@ -198,18 +238,33 @@ impl Queues {
                 && let Some(pool) = self.pools.get_mut(pool)
             {
                 lease::planted!(FreedSlotForgotten => continue);
-                pool.candidates.insert(slot);
+                pool.candidates.extend((slot < pool.size).then_some(slot));
             }
             self.ready.insert(id);
         }
     }
 
+    /// Records that the pool of the slot `key` may no longer be in use, although no slot is free.
+    pub(super) fn mark_released(&mut self, key: &Key) {
+        self.ready.extend(self.of(key).map(|(id, _)| id).filter(|id| matches!(id, QueueId::Pool(_))));
+    }
+
+    /// Records that any lease may have become free.
+    pub(super) fn mark_all_freed(&mut self) {
+        self.ready.extend(self.leases.keys().cloned().map(QueueId::Lease));
+        for (key, pool) in &mut self.pools {
+            pool.candidates.extend(0..pool.size);
+            self.ready.insert(QueueId::Pool(key.clone()));
+        }
+    }
+
     /// Returns the next grant of a free lease. `None` means that no queue is ready any more.
     pub(super) fn next_ready_grant(&mut self, table: &Table) -> Option<GrantNext> {
+        self.has_options = table.settings().has_grant_options();
         loop {
             let key = match self.ready.pop_first()? {
                 QueueId::Lease(key) => Some(key),
-                QueueId::Pool(pool) => self.take_candidate(pool),
+                QueueId::Pool(pool) => self.take_candidate(pool, table),
             };
             if let Some(grant) = key.filter(|key| table.is_free(key)).and_then(|key| self.grant_next(&key)) {
                 return Some(grant);
@@ -219,14 +274,17 @@ impl Queues {
 
     /// Removes the pool's lowest candidate if a waiter is eligible for it, and keeps the pool
     /// ready. Otherwise no waiter is eligible for a higher slot either.
-    fn take_candidate(&mut self, key: Key) -> Option<Key> {
-        let Pool { queue, candidates, .. } = self.pools.get_mut(&key)?;
-        let slot = *candidates.first()?;
-        queue
-            .waiters
-            .values()
-            .find(|waiter| waiter.is_live() && !waiter.has_offer && waiter.accepts(slot))?;
-        candidates.remove(&slot);
+    fn take_candidate(&mut self, key: Key, table: &Table) -> Option<Key> {
+        let pool = self.pools.get_mut(&key)?;
+        // The end of each offer makes the pool ready again.
+        if !pool.resize(table.pool_size(&key)) {
+            return None;
+        }
+        let slot = *pool.candidates.first()?;
+        let is_eligible =
+            |waiter: &&Waiter| waiter.is_live() && !waiter.has_offer && waiter.fits(Some(pool.size));
+        pool.queue.waiters.values().find(is_eligible)?;
+        pool.candidates.remove(&slot);
         let candidate = key.pool_slot(slot);
         self.ready.insert(QueueId::Pool(key));
         candidate

@@ -5,7 +5,7 @@
 //! when the command joins a batch, and counts as an offer until that batch has a result.
 
 use lease::batches::Command;
-use lease::{Holder, Instance, Key, Table, Token, Ttl};
+use lease::{GrantOptions, Holder, Instance, Key, Table, Token, Ttl};
 
 use super::lease_queue::{Ticket, Waiter, confirm};
 use super::queues::QueueId;
@@ -41,6 +41,11 @@ impl Queue {
         }
         heir.instance = waiter.map_or(Instance(0), |waiter| waiter.identity.1);
         heir.confirm = confirm(heir.ttl);
+        if table.settings().has_grant_options() {
+            // A holder that is not waiting takes over the slot's work, under the same size.
+            let inherited = GrantOptions { pool_size: grant.options.pool_size, ..GrantOptions::OF_PROGRAM };
+            heir.options = waiter.map_or(inherited, Waiter::options);
+        }
         found.map(|(ticket, _)| Choice { token, key, ticket })
     }
 

@@ -34,13 +34,14 @@ fn claim(holder: &str, instance: u64, seq: u64) -> Claim {
         seq: Seq(seq),
         ttl: Ttl::from_millis(10_000),
         value: None,
+        options: lease::GrantOptions::default(),
     }
 }
 
 impl Rig {
     fn held() -> (Rig, Token) {
         let mut rig = Rig { table: Table::new(0), ..Rig::default() };
-        rig.apply(vec![Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN }]);
+        rig.apply(vec![Command::initialize(lease::CLUSTER_VERSION_KNOWN, None)]);
         let token = match &rig.apply(vec![Command::Claim(claim("h0", 9, 1))])[0] {
             Outcome::Granted(granted) => granted.token,
             other => panic!("{other:?}"),
@@ -65,7 +66,7 @@ impl Rig {
     fn upgraded() -> Rig {
         let mut rig = Rig { table: Table::new(0), ..Rig::default() };
         rig.queue.lead();
-        rig.apply(vec![Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN }]);
+        rig.apply(vec![Command::initialize(lease::CLUSTER_VERSION_KNOWN, None)]);
         rig
     }
 
@@ -254,7 +255,13 @@ fn transfer_answers_the_waiter() {
     let (mut rig, token) = Rig::held();
     rig.join(1, claim("h1", 7, 1));
     let holder = Holder::parse("h1").unwrap();
-    let to = Successor { holder, instance: Instance(0), ttl: Ttl::ZERO, confirm: Ttl::ZERO };
+    let to = Successor {
+        holder,
+        instance: Instance(0),
+        ttl: Ttl::ZERO,
+        confirm: Ttl::ZERO,
+        options: lease::GrantOptions::default(),
+    };
     let mut transfer = Command::Transfer { token, to: to.clone() };
     assert!(rig.queue.resolve_successor(&rig.table, &mut transfer).is_some());
     let ttl = Ttl::from_millis(10_000);

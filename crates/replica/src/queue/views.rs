@@ -45,7 +45,7 @@ impl WaiterView {
 /// The queue of a pool.
 #[derive(Clone, Debug)]
 pub struct PoolView {
-    /// The largest size that a waiter has requested since the queue was created.
+    /// The size whose waiters are served.
     pub slots: u32,
     /// The first waiters, in order.
     pub waiters: Vec<WaiterView>,

@@ -44,7 +44,7 @@ pub(crate) async fn begin<W: World>(
         }
         (false, _, BootstrapMode::Alone) => {
             write_mark::<W>(mark).await.map_err(at_once)?;
-            shared.state().first_version = W::first_cluster_version();
+            shared.state().begin_cluster::<W>(W::first_cluster_version());
             raft.form(BTreeMap::from([(me, Peer::default())])).await?;
         }
         (false, _, BootstrapMode::With(voters)) => {
@@ -99,7 +99,7 @@ async fn form<W: World>(
         })
         .await?;
         let version = first_version(&raft, &others).await;
-        shared.state().first_version = version;
+        shared.state().begin_cluster::<W>(version);
         write_mark::<W>(mark).await?;
         shared.set_bootstrap_stage(BootstrapStage::Ready);
     }

@@ -16,6 +16,7 @@ fn claim(id: i64, instance: u32) -> Command {
         seq: Seq(1),
         ttl: Ttl::from_millis(10_000),
         value: None,
+        options: lease::GrantOptions::default(),
     })
 }
 
@@ -28,7 +29,7 @@ fn put(key: u8, lease: PutLease) -> Command {
 fn receipt_has_the_revision_of_its_own_place_in_a_batch() {
     let [first, second] = [1, 2].map(Token::from_u64);
     let commands = [
-        (Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN }, None),
+        (Command::initialize(CLUSTER_VERSION_KNOWN, None), None),
         (claim(1, 1), Some(1)),
         (put(b'a', PutLease::Grant(LeaseRef { id: 1, token: first })), None),
         (claim(2, 1), Some(2)),

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use lease::{BatchResult, Event, Table};
+use lease::{BatchResult, Event, Key, Table, Token};
 
+use crate::World;
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
 use crate::key_watches::KeyWatches;
@@ -40,6 +41,8 @@ pub(crate) struct State {
     /// The cluster version of a new cluster. It is the oldest one, unless this process helped to create
     /// the cluster, and so knows what the others support.
     pub(crate) first_version: u32,
+    /// The first token of a new cluster, if this process helped to create it.
+    pub(crate) first_token: Option<Token>,
 }
 
 /// The notifications of an applied batch, to be sent once the lock is released.
@@ -58,6 +61,12 @@ impl Notifications {
 }
 
 impl State {
+    /// Records that this process helps to create the cluster, whose members all support `version`.
+    pub(crate) fn begin_cluster<W: World>(&mut self, version: u32) {
+        self.first_version = version;
+        self.first_token = W::first_token();
+    }
+
     /// Updates the waits, the queue and the events after a batch of `term`.
     pub(crate) fn on_applied(
         &mut self,
@@ -75,7 +84,12 @@ impl State {
             hook(&applied.events, &self.table);
         }
         let State { table, waits, queue, events, key_watches, led, .. } = self;
-        let free = waits.batch_applied(&applied.freed, at.revision, |key| table.is_free(key));
+        let is_free = |key: &Key| table.is_free(key);
+        let free = if applied.has_resumed {
+            waits.recheck(at.revision, is_free)
+        } else {
+            waits.batch_applied(&applied.freed, at.revision, is_free)
+        };
         let granted = queue.on_applied(applied, table, at);
         let reader = led.filter(|led| *led == term).and_then(|_| events.lead(&applied.events));
         let mut watches = events.on_applied(&applied.events, now);

@@ -112,7 +112,7 @@ impl Shared {
 
     pub(crate) fn acquire(
         &self,
-        claim: Claim,
+        mut claim: Claim,
         options: AcquireOptions,
         credential: Option<CredentialId>,
         reply: ReplyFn<Answer>,
@@ -126,6 +126,9 @@ impl Shared {
             drop((state, inbox));
             reply(Answer::NotBegun(why));
             return WaitId(id);
+        }
+        if !state.table.settings().has_grant_options() {
+            claim.options = lease::GrantOptions::default();
         }
         let is_direct = options.is_direct && claim.ttl <= lease::DIRECT_TTL_MAX;
         state.queue.add(id, claim, options.pool, None, None, reply);

@@ -180,7 +180,7 @@ impl Backup {
         Backup { options: RestoreOptions { keeps_credentials: true, ..self.options }, ..self }
     }
 
-    /// Adds a credential to the new cluster, if its version and its limit allow one.
+    /// Adds a credential to the new cluster, if its limit allows one.
     pub fn with_credential(mut self, id: CredentialId, credential: Credential) -> Backup {
         self.options.new_credential = Some(Change::Credential(id, Some(credential)));
         self
@@ -223,15 +223,20 @@ impl Backup {
     pub(crate) fn recover(&mut self, cluster: u128, epoch: u32, how: Recovery) -> RestoreSummary {
         let (held, known) = (self.held(), self.table.settings().credentials.len());
         let lacks_first_token_record = self.lacks_first_token_record();
+        // No older program has run the new cluster, and only the newest version can pause.
+        if self.table.settings().cluster_version < lease::CLUSTER_VERSION_KNOWN {
+            self.change(Change::ClusterVersion(lease::CLUSTER_VERSION_KNOWN));
+        }
         self.table.recover(epoch, how);
+        if how != Recovery::DiscardGrants {
+            self.table.pause_grants(lease::GRANT_PAUSE);
+        }
         let credentials = if self.options.keeps_credentials { Recovery::SoleSurvivor } else { how };
         self.table.readdress(cluster, credentials);
         self.table.follow(self.owner.cluster, how);
         let forgotten = known - self.table.settings().credentials.len();
         if let Some(change) = self.options.new_credential.take() {
-            let set = Command::Set { version: self.table.settings().version, changes: vec![change] };
-            let batch = Batch::new(self.term(), self.table.now(), 0, vec![Request::new(None, set)]);
-            self.table.apply_batch(batch.term, &batch);
+            self.change(change);
         }
         RestoreSummary {
             ended: held - self.held(),
@@ -241,6 +246,12 @@ impl Backup {
             lacks_first_token_record,
             forgotten,
         }
+    }
+
+    fn change(&mut self, change: Change) {
+        let set = Command::Set { version: self.table.settings().version, changes: vec![change] };
+        let batch = Batch::new(self.term(), self.table.now(), 0, vec![Request::new(None, set)]);
+        self.table.apply_batch(batch.term, &batch);
     }
 }
 

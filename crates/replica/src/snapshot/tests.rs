@@ -28,6 +28,7 @@ fn table() -> Table {
             seq: Seq(6),
             ttl: Ttl::from_millis(5_000),
             value: None,
+            options: lease::GrantOptions::default(),
         })
     };
     let pin = Command::Pin {

@@ -104,6 +104,7 @@ pub fn claim(name: &str, holder: &str, seq: u64, ttl_ms: u64) -> Command {
         seq: Seq(seq),
         ttl: Ttl::from_millis(ttl_ms),
         value: None,
+        options: lease::GrantOptions::default(),
     })
 }
 

@@ -54,7 +54,7 @@ impl Fleet {
             state: JobState { cooldown_max_ms: 366 * DAY_MS, ..JobState::default() },
         };
         fleet.options.repeat = true;
-        fleet.apply(Command::Initialize { cluster_version });
+        fleet.apply(Command::Initialize { cluster_version, first_token: None });
         fleet
     }
 
@@ -101,6 +101,7 @@ impl Fleet {
             seq: lease::Seq(token.as_u64()),
             ttl: lease::TTL_DEFAULT,
             value: None,
+            options: lease::GrantOptions::default(),
         }));
         token
     }

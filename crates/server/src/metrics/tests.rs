@@ -32,6 +32,7 @@ fn one_job() -> lease::Jobs {
         seq: lease::Seq(1),
         ttl: lease::TTL_DEFAULT,
         value: None,
+        options: lease::GrantOptions::default(),
     };
     let end = Some(AttemptEnd { outcome: AttemptOutcome::Succeeded, ran_ms: 60_000, exit_code: None });
     let report = lease::Report {
@@ -41,7 +42,7 @@ fn one_job() -> lease::Jobs {
         schedule: None,
     };
     let commands = [
-        Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN },
+        Command::initialize(lease::CLUSTER_VERSION_KNOWN, None),
         Command::Claim(claim),
         Command::Report { token: table.next_token(), report },
     ];

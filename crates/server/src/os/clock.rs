@@ -73,6 +73,17 @@ pub(crate) fn wall_seconds() -> i64 {
     i64::try_from(rustls::pki_types::UnixTime::now().as_secs()).unwrap_or(i64::MAX)
 }
 
+/// The start of 2020, in Unix seconds. The epochs of tokens count from it.
+pub(crate) const SECONDS_2020: u64 = 1_577_836_800;
+
+/// The wall clock as a token: the second is its epoch, and the nanoseconds are its counter. A cluster
+/// issues far fewer tokens than that, so a later cluster starts above them. `None` before 2020.
+pub(crate) fn wall_token() -> Option<lease::Token> {
+    let now = clock_gettime(ClockId::CLOCK_REALTIME).ok()?;
+    let epoch = u32::try_from(now.tv_sec() - SECONDS_2020.cast_signed()).ok()?;
+    Some(lease::Token::new(epoch, u32::try_from(now.tv_nsec()).ok()?))
+}
+
 /// The wall clock, in Unix milliseconds. It paces jobs, and decides nothing about leases.
 pub(crate) fn wall_millis() -> u64 {
     // Every call reads this, and `SystemTime` takes three times as many instructions.

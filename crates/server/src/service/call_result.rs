@@ -41,6 +41,10 @@ pub(crate) enum CallResult {
         keys: Option<Box<LeaseKeys>>,
         /// The longest cooldown of a release in its namespace.
         release_cooldown_max: Ttl,
+        /// The size with which its pool, or the pool of its name, is in use.
+        pool_size: Option<u32>,
+        /// The rest of the pause of new grants.
+        pause_left: Option<Ttl>,
         /// The state that was read.
         at: Reading,
     },
@@ -166,6 +170,8 @@ pub(crate) enum LeaseAction {
     Report(Token),
     /// Change or delete a job's record.
     ChangeJob,
+    /// End the pause of new grants. It names no lease.
+    ResumeGrants,
 }
 
 impl LeaseAction {
@@ -178,7 +184,11 @@ impl LeaseAction {
             | LeaseAction::Revoke(token)
             | LeaseAction::Report(token)
             | LeaseAction::Check(token) => Some(token),
-            LeaseAction::Claim | LeaseAction::Pin | LeaseAction::Unpin | LeaseAction::ChangeJob => None,
+            LeaseAction::Claim
+            | LeaseAction::Pin
+            | LeaseAction::Unpin
+            | LeaseAction::ChangeJob
+            | LeaseAction::ResumeGrants => None,
         }
     }
 }

@@ -23,6 +23,7 @@ impl Service {
                 permit.about(format_args!("{change:?}"))
             }
             Call::Tokens(ChangeTokens { change: Some(change), .. }) => permit.about(token_change(change)),
+            Call::ResumeGrants(_) => permit.about("resume grants"),
             Call::Upgrade(upgrade) => {
                 let version = upgrade.to.unwrap_or(CLUSTER_VERSION_KNOWN);
                 permit.about(format_args!("upgrade to cluster version {version}"))

@@ -48,8 +48,7 @@ struct State {
 impl Fake {
     pub(crate) fn new() -> Fake {
         let mut table = Table::new(0);
-        let initialize =
-            Request::new(None, Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN });
+        let initialize = Request::new(None, Command::initialize(lease::CLUSTER_VERSION_KNOWN, None));
         table.apply_batch(1, &Batch::new(1, Time::ZERO, 0, vec![initialize]));
         let state = State {
             table,

@@ -324,6 +324,7 @@ impl Service {
             Call::Tokens(tokens) => self.tokens(caller.credential(), tokens, responder),
             Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
             Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
+            Call::ResumeGrants(resume) => self.propose(caller, prepare::resume_grants(&resume), responder),
             Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
             Call::Wait(_)
             | Call::Acquire(_)

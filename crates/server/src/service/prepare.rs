@@ -3,7 +3,7 @@
 use api::wire::{Code, Problem, Step};
 use lease::batches::Command;
 use lease::job_records::{AttemptDetails, JobChange};
-use lease::{Claim, Holder, Instance, Key, RevokeWhen, Seq, Successor, Ttl};
+use lease::{Claim, GrantOptions, Holder, Instance, Key, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
@@ -113,18 +113,19 @@ pub(super) fn release(release: api::wire::Release) -> PrepareResult<Draft> {
 }
 
 pub(super) fn claim(claim: api::wire::Claim) -> PrepareResult<Draft> {
-    let api::wire::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
+    let api::wire::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms, manual } =
+        claim;
     let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
-    let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
+    let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref(), manual)?;
     let draft = Draft::new(Command::Claim(claim), deadline_ms)?;
     Ok((request, draft))
 }
 
 /// The claim that an acquire begins with.
 pub(super) fn acquire(acquire: api::wire::Acquire) -> PrepareResult<Claim> {
-    let api::wire::Acquire { namespace, name, holder, instance, seq, ttl_ms, value, .. } = acquire;
+    let api::wire::Acquire { namespace, name, holder, instance, seq, ttl_ms, value, manual, .. } = acquire;
     let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
-    let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
+    let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref(), manual)?;
     Ok((request, claim))
 }
 
@@ -135,9 +136,16 @@ fn claimed(
     seq: Option<u64>,
     ttl_ms: Option<u64>,
     value: Option<&str>,
+    is_manual: bool,
 ) -> Result<Claim, Problem> {
     let identity = parse::instance(instance, seq, rand::random)?;
-    claim_of(parse::key(&request.namespace, &request.name)?, holder, identity, ttl_ms, value)
+    let key = parse::key(&request.namespace, &request.name)?;
+    claim_of(key, holder, identity, ttl_ms, value, grant_options(instance, is_manual))
+}
+
+/// The options of a claim. A caller that names no instance can release only by the token.
+pub(super) fn grant_options(instance: Option<u64>, is_manual: bool) -> GrantOptions {
+    GrantOptions { pool_size: None, needs_instance: instance.is_some() && !is_manual }
 }
 
 /// Validates the remaining fields of a claim of `key`.
@@ -147,8 +155,10 @@ pub(super) fn claim_of(
     (instance, seq): (Instance, Seq),
     ttl_ms: Option<u64>,
     value: Option<&str>,
+    options: GrantOptions,
 ) -> Result<Claim, Problem> {
     Ok(Claim {
+        options,
         key,
         holder: parse::holder(holder)?,
         instance,
@@ -240,6 +250,11 @@ pub(super) fn forget_job(forget: api::wire::ForgetJob) -> PrepareResult<Draft> {
     Ok((LeaseRequest::of(forget.namespace, forget.name, LeaseAction::ChangeJob), draft))
 }
 
+pub(super) fn resume_grants(resume: &api::wire::ResumeGrants) -> PrepareResult<Draft> {
+    let request = LeaseRequest::of(String::new(), String::new(), LeaseAction::ResumeGrants);
+    Ok((request, Draft::new(Command::ResumeGrants, resume.deadline_ms)?))
+}
+
 /// The lease or prefix of a watch.
 pub(super) fn watched(watch: &api::wire::Watch) -> Result<WatchTarget, Problem> {
     match (&watch.name, &watch.prefix) {
@@ -256,11 +271,11 @@ pub(super) fn watched(watch: &api::wire::Watch) -> Result<WatchTarget, Problem> 
 }
 
 /// Parses the successor of a transfer or revocation. The leader fills in the successor's instance,
-/// default ttl and confirmation timeout.
+/// default ttl, confirmation timeout and options.
 fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Problem> {
     let holder = parse::holder_in(field, holder)?;
     let ttl = ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
-    Ok(Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO })
+    Ok(Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO, options: GrantOptions::default() })
 }
 
 /// Prepares a revoke. A caller without the right to end a grant at once gets a command that cannot do

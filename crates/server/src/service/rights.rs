@@ -69,7 +69,7 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Tokens(_) => (Operation::Tokens, Scope::Cluster),
         Call::Namespaces(it) if it.change.is_some() => (Operation::ChangeNamespaces, Scope::Cluster),
         Call::Namespaces(_) => (Operation::Namespaces, Scope::Cluster),
-        Call::Upgrade(_) => (Operation::ChangeMembers, Scope::Cluster),
+        Call::Upgrade(_) | Call::ResumeGrants(_) => (Operation::ChangeMembers, Scope::Cluster),
         Call::Hello(_) | Call::Cancel(_) => return None,
         // Their parts are authorized individually.
         Call::Bulk(_) | Call::ClaimAll(_) => return None,

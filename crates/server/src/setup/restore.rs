@@ -10,7 +10,7 @@
 //! starts from the folder, and the command can start over in it. [`schema`] restores into a
 //! PostgreSQL database instead, and [`rebuild`] also sets up a new machine.
 //!
-//! This is the only place where the wall clock affects leases. The epoch (upper half) of the new
+//! The epoch (upper half) of the new
 //! tokens is at least the number of seconds since 2020, so restoring a backup again gives higher
 //! tokens. An implausible clock is therefore rejected.
 
@@ -43,10 +43,9 @@ pub use schema::{DatabaseTarget, restore_to_database};
 
 use crate::config::Config;
 use crate::data::{Command, DataFolder, Identity, NewDataFolder, peer_listen_of};
+use crate::os::clock::SECONDS_2020;
 use crate::os::files;
 
-/// The start of 2020, in Unix seconds.
-const SECONDS_2020: u64 = 1_577_836_800;
 /// The start of 2026. An earlier time predates this program, so it must be wrong.
 const SECONDS_LEAST: u64 = 1_767_225_600;
 

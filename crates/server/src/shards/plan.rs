@@ -39,6 +39,8 @@ pub(crate) struct Waiter {
 pub(crate) struct Snapshot {
     pub(crate) slots: Vec<Slot>,
     pub(crate) waiters: Vec<Waiter>,
+    /// Whether new grants are paused. A slot that moved would then have no owner.
+    pub(crate) is_paused: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +63,7 @@ pub(crate) struct Plan {
     pub(crate) is_changing: bool,
     /// A holder that has slots but no waiter. Nothing moves while there is one.
     pub(crate) absent_holder: Option<String>,
-    /// A waiter that gives the pool another size. Nothing moves while there is one.
+    /// A waiter that gives the pool another size. It has no share.
     pub(crate) other_size: Option<Waiter>,
     /// If there is one: a waiter that gives it the size `slots`.
     pub(crate) same_size: Option<Waiter>,
@@ -85,7 +87,7 @@ impl Plan {
     pub(crate) fn new(pool: &Snapshot) -> Plan {
         let slots = pool.slots.len() as u32;
         let mut workers: BTreeMap<&str, Worker> = BTreeMap::new();
-        for waiter in &pool.waiters {
+        for waiter in pool.waiters.iter().filter(|waiter| waiter.slots == slots) {
             let worker = workers.entry(&waiter.holder).or_default();
             worker.waiters += 1;
             worker.waited_ms = worker.waited_ms.max(waiter.waited_ms);
@@ -112,12 +114,12 @@ impl Plan {
         let other_size = pool.waiters.iter().find(|waiter| waiter.slots != slots);
 
         // A worker that keeps crashing would otherwise get more slots before its last ones expire.
-        let may_move = !has_free && absent_holder.is_none() && other_size.is_none();
+        let may_move = !has_free && absent_holder.is_none() && !pool.is_paused;
         workers.retain(|_, worker| !worker.is_newcomer());
         let moves = if may_move { pair(&workers, &divide(usable, &workers), &shares) } else { Vec::new() };
         Plan {
             slots,
-            is_changing: other_size.is_none() && (has_free || has_newcomer || !moves.is_empty()),
+            is_changing: !pool.is_paused && (has_free || has_newcomer || !moves.is_empty()),
             shares: shares.into_iter().map(|(holder, share)| (holder.to_owned(), share)).collect(),
             moves,
             absent_holder,

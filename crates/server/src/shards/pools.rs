@@ -45,7 +45,7 @@ pub struct TroubledShards {
     /// A holder that has not given up a shard for a minute, although the shard should move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck_holder: Option<String>,
-    /// Another worker's count. The two can then process the same key.
+    /// Another worker's count. That worker gets no shard until those with the count `slots` have stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_slots: Option<u32>,
     /// A worker with that count.

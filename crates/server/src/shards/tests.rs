@@ -20,7 +20,7 @@ fn waiter(holder: &str, waited_ms: u64, slots: usize) -> Waiter {
 /// `a` has all eight slots, and `b` has waited for long enough.
 fn uneven() -> Snapshot {
     let waiters = ["a", "b", "b", "b", "b"].map(|holder| waiter(holder, 1_000, 8));
-    Snapshot { slots: vec![held("a"); 8], waiters: waiters.into() }
+    Snapshot { slots: vec![held("a"); 8], waiters: waiters.into(), is_paused: false }
 }
 
 fn moved(pool: &Snapshot) -> Vec<u32> {
@@ -50,17 +50,23 @@ fn newcomer_has_a_share_but_gets_no_move_yet() {
 }
 
 #[test]
-fn nothing_moves_beside_a_free_slot_an_absent_holder_or_another_size() {
+fn nothing_moves_beside_a_free_slot_or_an_absent_holder_or_in_a_pause() {
     for (slot, moves) in [(Slot::Free, 0), (held("gone"), 0), (Slot::Cooldown, 3)] {
         let mut pool = uneven();
         pool.slots[0] = slot;
         assert_eq!(moved(&pool).len(), moves, "{:?}", pool.slots[0]);
     }
+    assert_eq!(moved(&Snapshot { is_paused: true, ..uneven() }).len(), 0);
+}
+
+#[test]
+fn worker_with_another_size_changes_no_share_and_no_move() {
     let mut pool = uneven();
     pool.waiters.push(waiter("c", 1_000, 16));
-    let plan = Plan::new(&pool);
+    let (plan, alone) = (Plan::new(&pool), Plan::new(&uneven()));
+    assert_eq!((&plan.shares, &plan.moves), (&alone.shares, &alone.moves));
     let other = plan.other_size.unwrap();
-    assert_eq!((plan.moves.len(), other.slots, other.holder.as_str()), (0, 16, "c"));
+    assert_eq!((other.slots, other.holder.as_str()), (16, "c"));
     assert_eq!(plan.same_size.unwrap().holder, "a");
 }
 
@@ -104,7 +110,7 @@ fn shares_converge_with_the_fewest_moves_and_then_stay() {
         let owners = random.random_range(1..=names.len());
         let size = random.random_range(1..300);
         let slots = (0..size).map(|_| held(&names[random.random_range(0..owners)])).collect();
-        let mut pool = Snapshot { slots, waiters: Vec::new() };
+        let mut pool = Snapshot { slots, waiters: Vec::new(), is_paused: false };
         let needed = moves_min(names.iter().map(|name| count(&pool, name)).collect());
         let mut shares: BTreeMap<&str, usize> = BTreeMap::new();
         let mut stopping: BTreeMap<u32, Move> = BTreeMap::new();

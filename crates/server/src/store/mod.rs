@@ -42,6 +42,10 @@ impl World for Process {
     type Runtime = TokioRuntime;
     type Network = TcpNetwork;
 
+    fn first_token() -> Option<lease::Token> {
+        crate::os::clock::wall_token()
+    }
+
     // `TokioRuntime` starts a new thread for each blocking call, so no other work is affected.
     fn on_snapshot_thread() {
         // Otherwise profiles count it as the replica's thread, whose name it inherits.

@@ -51,9 +51,7 @@ async fn start(
     }
     let database = open_schema(config, url).await?;
     opened.get_or_init(|| database.clone());
-    for warning in database.durability_warnings().await.map_err(DatabaseError::from)? {
-        tracing::warn!("{warning}");
-    }
+    database::check_durability(url).await.map_err(DatabaseError::from)?;
     let identity = PeerIdentity { cluster: database.cluster(), member: rand::random_range(1..ID_LIMIT) };
     let (configs, fingerprint) = tls::self_signed(identity.cluster, identity.member)
         .map_err(|error| ServeError::System { what: "creating the peer certificate", error })?;

@@ -32,6 +32,7 @@ pub(super) fn cases() -> Vec<Case> {
     cases.extend([
         cluster("members", ("GET /v1/members", None), Some(json!({"members": {}}))),
         cluster("change", ("POST /v1/members", Some(nobody.clone())), Some(json!({"members": nobody}))),
+        cluster("change", ("POST /v1/resume-grants", Some(json!({}))), Some(json!({"resume_grants": {}}))),
         cluster("change", ("POST /v1/upgrade", Some(json!({}))), Some(json!({"upgrade": {}}))),
         cluster("members", ("GET /v1/invitations", None), None),
         cluster("change", ("POST /v1/invitations", Some(revoke["change"].clone())), None),

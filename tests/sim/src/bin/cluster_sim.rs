@@ -30,7 +30,11 @@ fn main() -> ExitCode {
             Store { name: "postgres", run: sim::cluster_sim::run_postgres, bugs: Bug::POSTGRES_SIM },
             Store { name: "raft+locks", run: sim::cluster_sim::run_locks, bugs: QUEUE_BUGS },
             Store { name: "postgres+locks", run: sim::cluster_sim::run_postgres_locks, bugs: QUEUE_BUGS },
-            Store { name: "both+direct", run: sim::cluster_sim::run_direct, bugs: &[Bug::PoolSizeIgnored] },
+            Store {
+                name: "both+direct",
+                run: sim::cluster_sim::run_direct,
+                bugs: &[Bug::PoolSizeIgnored, Bug::PoolKeepsSize],
+            },
             Store { name: "raft+stops", run: sim::cluster_sim::run_stops, bugs: Bug::STOPS },
             Store { name: "postgres+stops", run: sim::cluster_sim::run_postgres_stops, bugs: Bug::STOPS },
             Store { name: "raft+slow", run: sim::cluster_sim::run_slow, bugs: Bug::SLOW },

@@ -81,6 +81,7 @@ fn large_claim(key: &Key, seq: u64) -> Command {
         seq: Seq(seq),
         ttl: Ttl::from_millis(60_000),
         value: Some(front_end::parsed(Value::parse(&"v".repeat(VALUE_BYTES_MAX)))),
+        options: lease::GrantOptions::default(),
     })
 }
 

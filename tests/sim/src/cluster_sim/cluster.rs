@@ -80,7 +80,7 @@ pub(crate) struct Cluster {
     /// Pending acquires, and pending waits.
     pub(crate) acquires: Waiters,
     pub(crate) waits: Waiters,
-    /// Pending acquires of the pool, under each slot that they accept.
+    /// Pending acquires of the pool, under their size.
     pub(crate) pool_acquires: Waiters,
     pub(crate) sessions: Sessions,
     pub(crate) parameters: Parameters,

@@ -49,6 +49,7 @@ pub(super) async fn run() {
         seq: Seq(seq),
         ttl: Ttl::from_millis(60_000),
         value: None,
+        options: lease::GrantOptions::default(),
     };
     requests::propose(&at_old, Command::Claim(claim("holder", 1)), DEADLINE_DEFAULT).await;
     let acquire = at_old.acquire(claim("waiter", 1), Box::new(drop));

@@ -108,6 +108,15 @@ impl World for SimWorld {
         FIRST_VERSION.get()
     }
 
+    fn first_token() -> Option<lease::Token> {
+        Some(lease::Token::new(1, 1_000))
+    }
+
+    // Like the real one, it outlasts every ttl. A minute would cover most of a run.
+    fn grant_pause() -> lease::Ttl {
+        lease::Ttl::from_nanos(GRANT_PAUSE)
+    }
+
     fn entries_kept() -> u64 {
         ENTRIES_KEPT.get()
     }
@@ -118,6 +127,8 @@ thread_local! {
     static FIRST_VERSION: Cell<u32> = const { Cell::new(lease::CLUSTER_VERSION_KNOWN) };
 }
 
+/// Longer than any simulated ttl.
+const GRANT_PAUSE: u64 = 4_500_000_000;
 /// How long faults are injected.
 const FAULTS: u64 = 60 * SECOND;
 /// Time limit of a run: the faults, the recovery, and the phase `catch_up`.

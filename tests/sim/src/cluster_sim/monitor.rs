@@ -8,7 +8,8 @@ use super::checker;
 use super::cluster::{Cluster, RECOVERY_TIMEOUT};
 use super::executor::{Incarnation, now, sleep};
 use crate::front_end::Leases;
-use crate::invariants::WaiterKind;
+use crate::invariants::{WaiterKind, owed_size};
+use crate::workload::{POOL, SLOTS};
 
 /// The leader's id, incarnation and term.
 type LeaderId = (u64, Incarnation, u64);
@@ -54,9 +55,15 @@ pub(crate) async fn run(cluster: Cluster) {
         let leader = leads.and_then(|(member, _, _)| cluster.handle_of(member)).map(|(_, handle)| handle);
         let at_leader =
             |test: &dyn Fn(&Table) -> bool| leader.as_ref().is_some_and(|it| it.peek(|table, _| test(table)));
+        let size =
+            leader.as_ref().and_then(|leader| owed_size(leader, &leases.keys[POOL])).unwrap_or(0) as usize;
         for (key, of) in keys() {
             let own = cluster.acquires.oldest(&incarnations, key);
-            let any = own.into_iter().chain(cluster.pool_acquires.oldest(&incarnations, key)).min();
+            let is_slot = (SLOTS.start..SLOTS.start + size).contains(&key);
+            let any = own
+                .into_iter()
+                .chain(cluster.pool_acquires.oldest(&incarnations, size).filter(|_| is_slot))
+                .min();
             let has_absent =
                 |leader: &Handle| leader.waiters(of, usize::MAX).0.iter().any(|waiter| !waiter.live);
             let may_be_delayed = checker::may_await() && leader.as_ref().is_some_and(has_absent);

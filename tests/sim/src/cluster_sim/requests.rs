@@ -22,7 +22,7 @@ use super::sessions::OpenAcquire;
 use crate::counters::Counter;
 use crate::front_end::{self, Leases, ReplicaRequest, ReplicaResponse, Subject};
 use crate::rng::MILLI;
-use crate::workload::{self, NAMES, SLOTS};
+use crate::workload::{self, NAMES};
 
 /// Submits a frame to a member.
 pub(crate) fn submit(
@@ -65,13 +65,12 @@ pub(crate) fn submit(
         ReplicaRequest::Acquire(claim, options, timeout_ms) => {
             let responder = Arc::new(Mutex::new(Some(responder(None))));
             let answer = Arc::clone(&responder);
-            let (waiters, keys) = match options.pool {
-                Some(pool) => (&cluster.pool_acquires, SLOTS.start..SLOTS.start + pool.slots as usize),
-                None => (&cluster.acquires, key..key + 1),
+            let guard = match options.pool {
+                Some(pool) => cluster.pool_acquires.insert(incarnation, pool.slots as usize),
+                None => cluster.acquires.insert(incarnation, key),
             };
-            let guards: Vec<_> = keys.map(|key| waiters.insert(incarnation, key)).collect();
             let reply = Box::new(move |response| {
-                drop(guards);
+                drop(guard);
                 if !matches!(response, Answer::Decided { .. } | Answer::Slot { .. }) {
                     checker::count(Counter::AcquireEnded);
                 }

@@ -121,7 +121,8 @@ fn grant(key: usize, granted: GrantInfo) -> Grant {
 fn refused(refusal: Refusal, at: Reading) -> Problem {
     let code = match &refusal {
         Refusal::Held { .. } => Code::Held,
-        Refusal::Cooldown { .. } | Refusal::Done { .. } => Code::Cooldown,
+        Refusal::Cooldown { .. } | Refusal::Done { .. } | Refusal::Paused { .. } => Code::Cooldown,
+        Refusal::PoolSize { .. } | Refusal::IsPool { .. } | Refusal::IsNoPool { .. } => Code::Conflict,
         Refusal::StaleToken { .. } => Code::StaleToken,
         Refusal::Lost { .. } => Code::Lost,
         Refusal::Ending { .. } => Code::Ending,

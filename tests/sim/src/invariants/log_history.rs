@@ -116,7 +116,10 @@ fn replay(log: &[Rc<Record>]) -> Table {
 fn apply(table: &mut Table, term: u64, content: &Content) -> BatchResult {
     match content {
         Content::Batch(batch) => return table.apply_batch(term, batch),
-        Content::Begin { lost } => table.begin_term(term as u32, *lost),
+        Content::Begin { lost, pause } => {
+            table.begin_term(term as u32, *lost);
+            table.pause_grants(*pause);
+        }
         Content::Heartbeat | Content::Over { .. } => {}
     }
     BatchResult::default()

@@ -21,7 +21,7 @@ impl LogOrder {
         let last = std::mem::replace(&mut self.last, id);
         let highest = std::mem::replace(&mut self.highest_term, id.term);
         let begins = matches!(content, Content::Begin { .. });
-        let reports_loss = matches!(content, Content::Begin { lost: true });
+        let reports_loss = matches!(content, Content::Begin { lost: true, .. });
         let problem = if id.index != last.index + 1 {
             "leaves a gap".to_owned()
         } else if begins && id.term <= highest {

@@ -58,6 +58,7 @@ pub(crate) use occurrences::{JobEvent, Occurrences};
 pub(crate) use on_time::LateExpiryCheck;
 pub(crate) use one_believer::{Belief, OneBeliever};
 pub(crate) use one_leader::OneLeader;
+pub(crate) use pool_slots::owed_size;
 pub(crate) use queue_head::QueueHead;
 pub(crate) use replicas_agree::ReplicaAgreement;
 pub(crate) use responses::Responses;
@@ -154,7 +155,9 @@ impl Invariants {
         }
         self.stable_grants.committed(entry).map_err(named("a grant keeps its token and start time"))?;
         all_or_none::committed(entry).map_err(named("a claim grants all its names or none"))?;
-        self.pool_slots.committed(&self.ledger, entry).map_err(named("one slot for each waiter"))?;
+        self.pool_slots
+            .committed(&self.ledger, entry)
+            .map_err(named("a pool has one size, and each waiter one slot"))?;
         self.ticket_order.committed(entry);
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
     }
@@ -252,6 +255,11 @@ impl Invariants {
         for token in tokens {
             if table.grant(*token).is_some_and(|(_, grant)| grant.heir.is_some()) {
                 self.cooldowns.with_successor.insert(*token);
+            }
+            // The pause revokes the unconfirmed grants.
+            if table.pause_left().is_some() && table.grant(*token).is_some_and(|(_, grant)| !grant.confirmed)
+            {
+                self.ledger.ending.insert(*token);
             }
             self.ledger.refresh(table, *token);
             self.on_time.track(table, *token, at, disruption);

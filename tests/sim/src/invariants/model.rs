@@ -32,12 +32,13 @@ impl Model {
     pub(crate) fn replay(&mut self, term: u64, content: &Content) {
         match content {
             Content::Batch(batch) => self.0.apply(term, batch),
-            Content::Begin { lost } => {
+            Content::Begin { lost, pause } => {
                 if *lost {
                     self.0.recover(term as u32, Recovery::SoleSurvivor);
                     self.0.revision = term << 22;
                 }
                 self.0.next_token = term << 32 | 1;
+                self.0.pause_grants(*pause);
             }
             Content::Heartbeat | Content::Over { .. } => {}
         }

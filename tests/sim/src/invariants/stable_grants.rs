@@ -29,6 +29,10 @@ impl StableGrants {
                 _ => {}
             }
         }
+        // After the loss of a whole log, the table has no start times until it is initialized again.
+        if entry.table.settings().cluster_version < lease::CLUSTER_VERSION_SERVED {
+            self.starts.clear();
+        }
         for (token, start) in &self.starts {
             let since = entry.table.grant(*token).and_then(|(_, grant)| grant.since);
             if since != Some(*start) {

@@ -13,6 +13,8 @@
 //! | receives `stopping` | keeps its place for 5 s, and no later waiter may pass it |
 //! | cancels, times out, or receives another response | is owed nothing |
 //!
+//! A pool's waiter is owed something only while the pool is in use with its size.
+//!
 //! A grant violates the order if it passes a waiter that was queued before the grant's client first
 //! asked. A client asks for the first time again after it was served or has timed out, so it cannot
 //! reuse a place either.
@@ -29,6 +31,7 @@ use tenure_client::machine::steps::{Effect, Input};
 
 use super::{CheckResult, CommittedEntry, QueueHead};
 use crate::clock::Seconds;
+use crate::front_end::Leases;
 use crate::rng::MILLI;
 use crate::workload::{NAMES, POOL, SLOTS, index};
 
@@ -57,6 +60,8 @@ pub(crate) struct TicketOrder {
     settled_at: u64,
     /// The grants that passed a waiter, by token. Each is reported when its client sees it.
     out_of_order: BTreeMap<u64, String>,
+    /// The pool's size before and after the entry that is being judged.
+    pool_sizes: [Option<u32>; 2],
 }
 
 struct Waiter {
@@ -214,6 +219,7 @@ impl TicketOrder {
         if self.settled_at == 0 {
             return;
         }
+        self.pool_sizes = [self.pool_sizes[1], entry.table.pool_size(&Leases::new().keys[POOL])];
         self.end_places(entry);
         for (request, outcome) in entry.outcomes() {
             if let (Command::GrantNext(next), Outcome::Granted(grant)) = (&request.command, outcome)
@@ -269,7 +275,11 @@ impl TicketOrder {
         let key = index(key.name.as_str());
         // An entry of the old leader may be committed only after the leader change.
         let decided_after = self.settled_at.saturating_sub(DELAY);
-        let passed = self.waiters.values().filter(|waiter| waiter.keys.contains(&key)).find_map(|waiter| {
+        let is_eligible = |((_, name), waiter): &(&WaiterId, &Waiter)| {
+            waiter.keys.contains(&key)
+                && (*name != POOL || self.pool_sizes == [Some(waiter.keys.len() as u32); 2])
+        };
+        let passed = self.waiters.iter().filter(is_eligible).find_map(|(_, waiter)| {
             let place = waiter.place.as_ref()?;
             let is_owed = place.since <= asked && place.in_line_since? <= decided_after && now < place.until;
             is_owed.then_some((waiter.client, place.since))

@@ -180,6 +180,11 @@ impl World {
             let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
             let mut line = leader.line(&succeed.key);
+            // The pool may have taken another size since this grant was chosen.
+            let own =
+                line.iter().find(|waiter| waiter.instance == succeed.to.instance).and_then(|it| it.slots);
+            let size = own.or_else(|| self.table.pool_size(&succeed.key.pool()?.0));
+            line.retain(|waiter| waiter.slots.is_none() || waiter.slots == size);
             // A claim in the batch cannot wait for an awaited waiter, so that waiter is granted too.
             let mut claims = batch.requests.iter().flat_map(|request| request.command.claims());
             if claims.any(|claim| claim.key == succeed.key)

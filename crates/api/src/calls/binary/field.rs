@@ -58,7 +58,7 @@ macro_rules! records {
             }
 
             fn read(input: &mut &[u8]) -> Result<Self, DecodeError> {
-                Ok(Self { $($field: read(input)?,)* $($added: None)? })
+                Ok(Self { $($field: read(input)?,)* $($added: Default::default())? })
             }
         }
     )*};

@@ -11,7 +11,7 @@ struct Queue(Table);
 impl Queue {
     fn new() -> Queue {
         let mut queue = Queue(Table::new(1));
-        queue.apply(Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN });
+        queue.apply(Command::initialize(CLUSTER_VERSION_KNOWN, None));
         queue
     }
 

@@ -22,6 +22,7 @@ fn view(namespace: &str, name: &str, held: Option<(&str, u64, u64)>) -> LeaseVie
         ending: None,
         heir: None,
         value: None,
+        options: lease::GrantOptions::default(),
     });
     let key = Key { namespace: Namespace::parse(namespace).unwrap(), name: Name::parse(name).unwrap() };
     LeaseView { key, grant, cooldown: None, pins: Vec::new(), last_end: None }

@@ -40,6 +40,12 @@ impl Twin {
             Err(error @ (KeyError::Compacted | KeyError::FutureRevision)) => (Err(error), Vec::new()),
             Err(error) => return Err(Refusal::Keys(error)),
         };
+        let lease = |entry: Option<&Entry>| entry.and_then(|entry| entry.lease).map(|lease| lease.token);
+        let locks =
+            |it: &KeyChange| ![None, lease(it.before.as_deref())].contains(&lease(it.after.as_deref()));
+        if changes.iter().any(locks) {
+            self.not_paused()?;
+        }
         self.responses.push(response);
         if changes.is_empty() {
             return Err(Refusal::Unchanged { revision });

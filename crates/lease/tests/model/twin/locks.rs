@@ -15,11 +15,17 @@ impl Twin {
         self.require(3).is_ok().then_some(self.now)
     }
 
-    pub(super) fn initialize(&mut self, version: u32) -> Result<Outcome, Refusal> {
+    pub(super) fn initialize(&mut self, version: u32, first: Option<Token>) -> Result<Outcome, Refusal> {
         if self.revision > 0 {
             return Err(Refusal::Settings("only a new cluster can be initialized".to_owned()));
         }
         self.settings.cluster_version = self.settings.cluster_version.max(version);
+        self.enable_keys();
+        if let Some(first) = first.map(Token::as_u64) {
+            let epoch =
+                [self.next_token >> 32, first >> 32].into_iter().find(|epoch| *epoch > 0).unwrap_or(0);
+            self.next_token = self.next_token.max(epoch << 32 | first & 0xffff_ffff);
+        }
         Ok(Outcome::Done)
     }
 

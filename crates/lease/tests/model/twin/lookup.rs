@@ -90,6 +90,23 @@ impl Twin {
         self.check_ttl(key, heir.ttl)
     }
 
+    pub(crate) fn check_succession(&self, key: &Key, heir: &Successor) -> Result<(), Refusal> {
+        self.check_heir(key, heir)?;
+        self.not_paused()?;
+        self.check_slot(key, heir.options)
+    }
+
+    pub(crate) fn is_free(&self, key: &Key) -> bool {
+        self.paused_until.is_none() && self.leases.get(key).is_none_or(Lease::free)
+    }
+
+    /// Drops the keys from the last result's `freed` that are not free any more.
+    pub(crate) fn keep_only_free(&mut self) {
+        let mut freed = std::mem::take(&mut self.last.freed);
+        freed.retain(|key| self.is_free(key));
+        self.last.freed = freed;
+    }
+
     pub(crate) fn room(&self, key: &Key) -> Result<(), Refusal> {
         let limit = self.limits(key).leases_max;
         let present = self.leases.get(key).is_some_and(Lease::counts);

@@ -7,7 +7,9 @@ pub(crate) mod keys;
 pub(crate) mod keyspace;
 mod locks;
 mod lookup;
+mod pools;
 mod reclaim;
+mod settings;
 
 use std::collections::BTreeMap;
 
@@ -22,6 +24,7 @@ pub(crate) struct Twin {
     pub(crate) now: Time,
     pub(crate) revision: u64,
     pub(crate) next_token: u64,
+    pub(crate) paused_until: Option<Time>,
     pub(crate) settings: Settings,
     pub(crate) leases: BTreeMap<Key, Lease>,
     /// Oldest first.
@@ -87,6 +90,9 @@ impl Twin {
         }
         self.free_before = self.leases.iter().map(|(key, lease)| (key.clone(), lease.free())).collect();
         self.now = self.now.max(batch.stamp);
+        if self.paused_until < Some(self.now) {
+            self.resume_grants();
+        }
         for _ in 0..batch.sweep {
             let over = self.leases.iter().filter_map(|(key, lease)| Some((lease.due()?, key.clone())));
             let Some((_, key)) = over.filter(|((at, _), _)| *at < self.now).min() else { break };
@@ -102,9 +108,7 @@ impl Twin {
             self.enable_keys();
             self.forget();
         }
-        let mut freed = std::mem::take(&mut self.last.freed);
-        freed.retain(|key| self.leases.get(key).is_none_or(Lease::free));
-        self.last.freed = freed;
+        self.keep_only_free();
     }
 
     /// Models `Table::recover`.
@@ -133,6 +137,7 @@ impl Twin {
             self.forget();
         }
         if how == Recovery::DiscardGrants {
+            self.resume_grants();
             for (key, lease) in self.leases.clone() {
                 if lease.cooldown.is_some_and(|(cooldown, _)| cooldown.why == EndReason::Restored) {
                     self.leases.get_mut(&key).unwrap().cooldown = None;
@@ -143,9 +148,7 @@ impl Twin {
         }
         self.next_token = ((self.next_token >> 32) + 1).max(u64::from(epoch)) << 32 | 1;
         self.raise_floor();
-        let mut freed = std::mem::take(&mut self.last.freed);
-        freed.retain(|key| self.leases.get(key).is_none_or(Lease::free));
-        self.last.freed = freed;
+        self.keep_only_free();
     }
 
     /// Ends the overdue grant or cooldown of `key`.
@@ -230,6 +233,7 @@ impl Twin {
             ending: None,
             heir: None,
             value: None,
+            options: heir.options,
         };
         self.grant(key, grant, heir.confirm)
     }
@@ -252,6 +256,9 @@ impl Twin {
     }
 
     fn command(&mut self, command: &Command) -> Result<Outcome, Refusal> {
+        if command.grant_options().any(|options| options != GrantOptions::default()) {
+            self.require(14)?;
+        }
         match command {
             Command::Claim(claim) => self.claim(claim),
             Command::GrantNext(GrantNext { key, to, seq }) => self.grant_next(key, to, *seq),
@@ -265,7 +272,7 @@ impl Twin {
             Command::Transfer { token, to } => {
                 let key = self.live_grant(*token)?;
                 self.not_ending(&key)?;
-                self.check_heir(&key, to)?;
+                self.check_succession(&key, to)?;
                 self.end(&key, EndReason::Transferred, Some(to.clone()));
                 let grant = self.leases[&key].grant.as_ref().unwrap();
                 let (token, deadline) = (grant.token, grant.deadline);
@@ -291,7 +298,10 @@ impl Twin {
             Command::EndCooldown { token } => self.end_cooldown(*token),
             Command::Reclaim(unused) => self.reclaim(unused),
             Command::Txn(txn) => self.txn(txn),
-            Command::Initialize { cluster_version } => self.initialize(*cluster_version),
+            Command::Initialize { cluster_version, first_token } => {
+                self.initialize(*cluster_version, *first_token)
+            }
+            Command::ResumeGrants => self.require(14).map(|()| self.resume_grants()).and(Ok(Outcome::Done)),
             // tests/rename.rs checks the renames that change something.
             Command::Rename(rename) if rename.from == rename.to && rename.spellings.is_empty() => {
                 self.require(14)?;
@@ -303,7 +313,7 @@ impl Twin {
     }
 
     fn claim(&mut self, claim: &Claim) -> Result<Outcome, Refusal> {
-        let Claim { key, holder, instance, seq, ttl, value } = claim;
+        let Claim { key, holder, instance, seq, ttl, value, options } = claim;
         self.touch(key);
         let lease = self.leases.get(key).cloned().unwrap_or_default();
         let kept =
@@ -324,11 +334,15 @@ impl Twin {
                 return Err(self.held(grant, holder));
             }
             self.not_ending(key)?;
+            self.not_paused()?;
             let Outcome::Extended(granted) = self.prolong(key, *ttl) else { unreachable!() };
             if grant.ttl < *ttl {
                 self.reset_remained(key);
             }
             let grant = self.leases.get_mut(key).unwrap().grant.as_mut().unwrap();
+            if grant.instance != *instance {
+                grant.options.needs_instance = options.needs_instance;
+            }
             grant.instance = *instance;
             grant.seq = *seq;
             if let Some(value) = value.clone().filter(|value| grant.value.as_ref() != Some(value)) {
@@ -342,6 +356,7 @@ impl Twin {
         {
             return Err(self.cooling(&lease, cooldown));
         }
+        self.check_new_grant(key, *options)?;
         self.room(key)?;
         let grant = GrantView {
             holder: holder.clone(),
@@ -355,6 +370,7 @@ impl Twin {
             ending: None,
             heir: None,
             value: value.clone(),
+            options: *options,
         };
         Ok(self.grant(key, grant, *ttl))
     }
@@ -372,6 +388,7 @@ impl Twin {
         if let Some((cooldown, _)) = &lease.cooldown {
             return Err(self.cooling(&lease, cooldown));
         }
+        self.check_new_grant(key, to.options)?;
         self.room(key)?;
         Ok(self.grant_unconfirmed(key, to, seq))
     }
@@ -412,7 +429,7 @@ impl Twin {
             return Ok(Outcome::Released { token });
         }
         let key = self.live_grant(token)?;
-        heir.iter().try_for_each(|heir| self.check_heir(&key, heir))?;
+        heir.iter().try_for_each(|heir| self.check_succession(&key, heir))?;
         let lease = self.leases.get_mut(&key).unwrap();
         let grant = lease.grant.as_mut().unwrap();
         let before = (grant.ending.clone(), grant.heir.clone());
@@ -447,39 +464,5 @@ impl Twin {
         }
         self.leases.entry(key.clone()).or_default().pins.insert(entity.clone(), why.clone());
         Ok(Outcome::Done)
-    }
-
-    fn set(&mut self, version: u64, changes: &[Change]) -> Result<Outcome, Refusal> {
-        if version != self.settings.version {
-            return Err(Refusal::Version { current: self.settings.version });
-        }
-        for change in changes {
-            match change {
-                Change::ClusterVersion(version) if *version < self.settings.cluster_version => {
-                    let current = self.settings.cluster_version;
-                    return Err(Refusal::Settings(format!(
-                        "cluster_version is {current} and cannot be lowered to {version}"
-                    )));
-                }
-                Change::ClusterVersion(version) => self.settings.cluster_version = *version,
-                Change::ReleaseCooldownMax(namespace, max) => {
-                    self.require(4)?;
-                    self.settings.release_cooldown_limits.insert(namespace.clone(), *max);
-                    self.settings.release_cooldown_limits.retain(|_, max| *max < RELEASE_COOLDOWN_MAX);
-                }
-                Change::Credential(..) | Change::FirstToken(_) | Change::Invitation(..) => {
-                    return Err(Refusal::Settings("the model has none".to_owned()));
-                }
-                Change::Namespace(namespace, limits) => {
-                    self.settings.namespaces.remove(namespace);
-                    let limits = limits.filter(|limits| *limits != NamespaceSettings::default());
-                    self.settings.namespaces.extend(limits.map(|limits| (namespace.clone(), limits)));
-                }
-            }
-        }
-        self.settings.version += 1;
-        let version = self.settings.version;
-        self.event(EventKind::Settings { version });
-        Ok(Outcome::Set { version })
     }
 }

@@ -38,6 +38,7 @@ fn claim(name: &str) -> Command {
         seq: Seq(1),
         ttl,
         value: None,
+        options: lease::GrantOptions::default(),
     })
 }
 
@@ -171,6 +172,7 @@ fn grant_next_is_adjacent_to_its_command() {
         instance: Instance(1),
         ttl: Ttl::from_millis(1_000),
         confirm: Ttl::from_millis(500),
+        options: lease::GrantOptions::default(),
     };
     let Command::Claim(Claim { key, .. }) = claim("a") else { panic!("expected a claim") };
     let grant = GrantNext { key, to: to(), seq: Seq(0) };

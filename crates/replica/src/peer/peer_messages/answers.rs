@@ -14,7 +14,11 @@ pub(super) fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
         }
         Answer::NotYours { mismatch, held, at } => {
             put_reading(2, at, to);
-            to.push(u8::from(*mismatch == TokenMismatch::OtherInstance));
+            to.push(match mismatch {
+                TokenMismatch::OtherLease => 0,
+                TokenMismatch::OtherInstance => 1,
+                TokenMismatch::NoInstance => 2,
+            });
             put_option(held.as_ref(), to, |(holder, token), to| {
                 put_text(holder.as_str(), to);
                 put_u64(token.as_u64(), to);
@@ -60,8 +64,12 @@ pub(super) fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
         1 => Answer::Decided { at: reading(&mut from)?, outcome: Outcome::decode(from.rest())? },
         2 => {
             let at = reading(&mut from)?;
-            let mismatch =
-                if from.flag()? { TokenMismatch::OtherInstance } else { TokenMismatch::OtherLease };
+            let mismatch = match from.u8()? {
+                0 => TokenMismatch::OtherLease,
+                1 => TokenMismatch::OtherInstance,
+                2 => TokenMismatch::NoInstance,
+                _ => return Err(from.damaged()),
+            };
             let held =
                 option(&mut from, |from| Ok((text(from, Holder::parse)?, Token::from_u64(from.u64()?))))?;
             Answer::NotYours { mismatch, held, at }

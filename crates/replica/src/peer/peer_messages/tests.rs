@@ -23,6 +23,7 @@ fn claim() -> Claim {
         seq: Seq(6),
         ttl: Ttl::from_millis(7),
         value: Some(Value::parse("http://here").unwrap()),
+        options: lease::GrantOptions::default(),
     }
 }
 

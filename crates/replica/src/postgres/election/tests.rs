@@ -23,7 +23,7 @@ fn heartbeat() -> Tip {
 /// The term of the first entry after `tip`, and whether it reports lost history.
 fn begin(election: &mut Election, tip: &Tip, database: DatabaseStatus) -> Option<(u64, bool)> {
     let (append, body) = election.first_entry(tip, 0, database).unwrap()?;
-    Some((append.term, body.content == Content::Begin { lost: true }))
+    Some((append.term, matches!(body.content, Content::Begin { lost: true, .. })))
 }
 
 fn poll(election: &mut Election, millis: std::ops::RangeInclusive<u64>) {
@@ -112,4 +112,27 @@ fn discarded_state_is_reported_until_a_higher_term_begins() {
     assert_eq!(begin(&mut election, &heartbeat(), database(500, 1)), Some((701, true)));
     election.on_applied(701);
     assert_eq!(begin(&mut election, &heartbeat(), database(800, 1)), Some((800, false)));
+}
+
+#[test]
+fn only_a_declared_failover_without_a_seen_loss_begins_no_pause() {
+    let restored = DatabaseIdentity { table: 99, ..identity(1) };
+    let cases = [
+        (identity(1), false, false, false),
+        (identity(2), false, false, true),
+        (identity(2), true, false, false),
+        (identity(2), true, true, true),
+        (restored, true, false, true),
+    ];
+    for (identity, is_lossless, has_seen_loss, pauses) in cases {
+        let mut election = Election::new(ME, 0);
+        election.pause = PausePolicy { length: lease::GRANT_PAUSE, is_lossless };
+        if has_seen_loss {
+            election.on_discarded();
+        }
+        let database = DatabaseStatus { identity, ..database(0, 1) };
+        let (_, body) = election.first_entry(&heartbeat(), 0, database).unwrap().unwrap();
+        let has_pause = matches!(body.content, Content::Begin { pause: lease::GRANT_PAUSE, .. });
+        assert_eq!(has_pause, pauses, "{identity:?}, {is_lossless}, {has_seen_loss}");
+    }
 }

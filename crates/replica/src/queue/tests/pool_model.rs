@@ -12,6 +12,8 @@ struct NaiveWaiter {
     id: u64,
     /// The slots that it accepts. A waiter of a slot's own name accepts only that one.
     slots: std::ops::Range<u32>,
+    /// `None` for a waiter of a slot's own name.
+    size: Option<u32>,
     has_given_up: bool,
 }
 
@@ -20,6 +22,8 @@ struct Model {
     /// In order of arrival. A waiter's instance is its id.
     waiters: Vec<NaiveWaiter>,
     in_flight: VecDeque<GrantNext>,
+    /// The size whose waiters are served, while the pool has any waiter.
+    size: Option<u32>,
 }
 
 fn slot_key(slot: u32) -> Key {
@@ -34,15 +38,35 @@ impl Model {
     /// The waiter that must get `slot` next.
     fn next_waiter(&self, slot: u32) -> Option<u64> {
         let is_offered = self.in_flight.iter().any(|grant| grant.key == slot_key(slot));
-        let first =
-            self.waiters.iter().find(|waiter| waiter.slots.contains(&slot) && !self.has_offer(waiter.id));
+        let fits = |waiter: &&NaiveWaiter| waiter.size.is_none() || waiter.size == self.size;
+        let first = self
+            .waiters
+            .iter()
+            .filter(fits)
+            .find(|waiter| waiter.slots.contains(&slot) && !self.has_offer(waiter.id));
         first.filter(|_| !is_offered).map(|waiter| waiter.id)
+    }
+
+    /// Adopts the size that is due. Returns false if offers in flight delay that.
+    fn resize(&mut self) -> bool {
+        let sizes =
+            || self.waiters.iter().filter(|waiter| !waiter.has_given_up).filter_map(|waiter| waiter.size);
+        let kept = self.size.filter(|size| sizes().any(|it| it == *size));
+        let due =
+            self.size.and(self.rig.table.pool_size(&key("a")).or(kept).or(sizes().next()).or(self.size));
+        if !self.waiters.iter().any(|waiter| waiter.size.is_some() && self.has_offer(waiter.id)) {
+            self.size = due;
+        }
+        self.size == due
     }
 
     /// Takes all ready grants, which must be those of an ascending scan of the free slots.
     fn serve(&mut self) {
         let mut grants: Vec<_> =
             std::iter::from_fn(|| self.rig.queue.next_ready_grant(&self.rig.table)).collect();
+        if !self.resize() {
+            return self.in_flight.extend(grants);
+        }
         for slot in 0..SLOTS {
             let grant = grants.extract_if(.., |grant| grant.key == slot_key(slot)).next();
             let expected = self.next_waiter(slot).filter(|_| self.rig.table.is_free(&slot_key(slot)));
@@ -58,11 +82,17 @@ impl Model {
         match action {
             0..2 => {
                 self.rig.join_pool(id, claim("h", id, 1), PoolRequest { slots: slot + 1, waits: true });
-                self.waiters.push(NaiveWaiter { id, slots: 0..slot + 1, has_given_up: false });
+                self.size.get_or_insert(slot + 1);
+                self.waiters.push(NaiveWaiter {
+                    id,
+                    slots: 0..slot + 1,
+                    size: Some(slot + 1),
+                    has_given_up: false,
+                });
             }
             2 => {
                 self.rig.join(id, of_slot);
-                self.waiters.push(NaiveWaiter { id, slots: slot..slot + 1, has_given_up: false });
+                self.waiters.push(NaiveWaiter { id, slots: slot..slot + 1, size: None, has_given_up: false });
             }
             // A claim that was proposed before the waiters arrived.
             3 => drop(self.rig.apply(vec![Command::Claim(of_slot)])),
@@ -80,7 +110,9 @@ impl Model {
             }
             6..9 => {
                 if let Some(grant) = self.in_flight.pop_front() {
-                    granted = self.rig.table.is_free(&grant.key).then_some(grant.to.instance.0);
+                    let sizes = self.rig.table.pool_size(&key("a")).zip(grant.to.options.pool_size);
+                    let fits = sizes.is_none_or(|(in_use, own)| in_use == own);
+                    granted = (fits && self.rig.table.is_free(&grant.key)).then_some(grant.to.instance.0);
                     self.rig.commit(grant);
                 }
             }
@@ -93,6 +125,7 @@ impl Model {
         let ended: Vec<u64> = self.waiters.iter().filter(ends).map(|waiter| waiter.id).collect();
         assert_eq!(self.rig.answers().iter().map(|(id, _)| *id).collect::<Vec<_>>(), ended);
         self.waiters.retain(|waiter| !ended.contains(&waiter.id));
+        self.size.take_if(|_| self.waiters.iter().all(|waiter| waiter.size.is_none()));
         assert_eq!(self.rig.queue.has_queues(), !self.waiters.is_empty());
     }
 }
@@ -100,7 +133,7 @@ impl Model {
 proptest! {
     #[test]
     fn pool_matches_the_naive_model(steps in prop::collection::vec((0..14_u8, 0..SLOTS), 0..200)) {
-        let mut model = Model { rig: Rig::upgraded(), waiters: Vec::new(), in_flight: VecDeque::new() };
+        let mut model = Model { rig: Rig::upgraded(), waiters: Vec::new(), in_flight: VecDeque::new(), size: None };
         for (id, (action, slot)) in (1..).zip(steps) {
             model.step(id, action, slot);
         }

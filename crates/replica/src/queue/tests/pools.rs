@@ -70,6 +70,51 @@ fn waiter_counts_only_for_slots_within_its_size() {
 }
 
 #[test]
+fn another_size_blocks_nobody_and_is_served_after_the_old_one() {
+    let mut rig = full();
+    rig.join_pool(1, claim("new", 1, 1), PoolRequest { slots: 5, ..TWO });
+    rig.join_pool(2, claim("old", 1, 1), TWO);
+    rig.finish("a/0", 0);
+    rig.finish("a/1", 0);
+    assert_eq!(rig.turns(), ["old"], "no slot is held, but the old size waits");
+    assert!(!rig.queue.would_overtake(&Claim { key: key("a/1"), ..claim("h3", 1, 1) }));
+    rig.finish("a/0", 0);
+    assert_eq!(rig.turns(), ["new"]);
+    assert_eq!(rig.table.pool_size(&key("a")), Some(5));
+}
+
+#[test]
+fn release_with_a_cooldown_lets_another_size_begin() {
+    let mut rig = full();
+    rig.join_pool(1, claim("new", 1, 1), PoolRequest { slots: 3, ..TWO });
+    assert!(rig.turns().is_empty());
+    rig.finish("a/0", 1_000);
+    rig.finish("a/1", 1_000);
+    assert_eq!((rig.turns().len(), slots(&rig)), (1, vec![(1, 2)]));
+}
+
+#[test]
+fn grant_of_an_earlier_leader_answers_a_waiter_of_another_size() {
+    let mut rig = Rig::upgraded();
+    rig.join_pool(1, claim("small", 1, 1), PoolRequest { slots: 1, ..TWO });
+    rig.join_pool(2, claim("h2", 1, 1), TWO);
+    let options = lease::GrantOptions { pool_size: Some(2), needs_instance: false };
+    rig.apply(vec![Command::Claim(Claim { key: key("a/1"), options, ..claim("h2", 1, 1) })]);
+    assert_eq!(slots(&rig), [(2, 1)]);
+}
+
+#[test]
+fn pause_holds_back_even_the_slot_of_a_repeated_acquire() {
+    let mut rig = full();
+    rig.finish("a/0", 0);
+    rig.table.pause_grants(lease::GRANT_PAUSE);
+    rig.join_pool(1, claim("h1", 1, 2), TWO);
+    assert_eq!((rig.turns().len(), slots(&rig)), (0, vec![]));
+    rig.apply(vec![Command::ResumeGrants]);
+    assert_eq!(rig.turns(), ["h1"]);
+}
+
+#[test]
 fn single_attempt_ends_only_if_no_slot_is_left() {
     let (mut rig, at) = (full(), Reading::default());
     rig.finish("a/1", 0);
@@ -87,12 +132,13 @@ fn single_attempt_ends_only_if_no_slot_is_left() {
 #[test]
 fn full_namespace_refuses_the_waiter() {
     let mut rig = full();
-    let limits = NamespaceSettings { leases_max: 2, ..NamespaceSettings::default() };
+    rig.finish("a/1", 0);
+    let limits = NamespaceSettings { leases_max: 1, ..NamespaceSettings::default() };
     rig.apply(vec![Command::Set {
         version: 0,
         changes: vec![Change::Namespace(key("a").namespace, Some(limits))],
     }]);
-    rig.join_pool(1, claim("h2", 1, 1), PoolRequest { slots: 3, ..TWO });
+    rig.join_pool(1, claim("h2", 1, 1), TWO);
     rig.turns();
     assert!(matches!(
         rig.answers()[..],

@@ -23,6 +23,7 @@ fn claim(id: u64) -> Claim {
         seq: Seq(1),
         ttl: Ttl::from_millis(1_000),
         value: None,
+        options: lease::GrantOptions::default(),
     }
 }
 

@@ -15,6 +15,7 @@ fn claim() -> Claim {
         seq: Seq(1),
         ttl: Ttl::from_millis(1_000),
         value: None,
+        options: lease::GrantOptions::default(),
     }
 }
 

@@ -30,7 +30,7 @@ impl Cluster {
     pub(super) fn new(now: u64) -> Cluster {
         let job = Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse("job").unwrap() };
         let mut cluster = Cluster { table: Table::new(0), job, now, lease_ms: 0, has_changed: false };
-        cluster.apply(Command::Initialize { cluster_version: CLUSTER_VERSION_KNOWN }).unwrap();
+        cluster.apply(Command::initialize(CLUSTER_VERSION_KNOWN, None)).unwrap();
         cluster
     }
 
@@ -82,6 +82,7 @@ impl Cluster {
             seq: Seq(1),
             ttl: Ttl::from_millis(TTL_MS),
             value: None,
+            options: lease::GrantOptions::default(),
         });
         self.apply(claim).map(|_| token)
     }

@@ -1,7 +1,7 @@
 //! HTTP handlers for cluster membership.
 
 use api::calls::Call;
-use api::wire::{ChangeMembers, ErrorBody, Members, Upgrade, Upgraded};
+use api::wire::{ChangeMembers, ErrorBody, Members, ResumeGrants, Upgrade, Upgraded};
 use axum::http::Uri;
 use axum::response::Response;
 
@@ -45,4 +45,13 @@ pub(super) async fn change(context: RequestContext, Body(change): Body<ChangeMem
 )]
 pub(super) async fn upgrade(context: RequestContext, Body(upgrade): Body<Upgrade>) -> Response {
     answer(&context, Call::Upgrade(upgrade)).await
+}
+
+/// End the pause of new grants that follows a possible loss of data.
+#[utoipa::path(
+    post, path = "/v1/resume-grants", tag = "operator", request_body = ResumeGrants,
+    responses((status = 204, description = "New grants are not paused")),
+)]
+pub(super) async fn resume_grants(context: RequestContext, Body(resume): Body<ResumeGrants>) -> Response {
+    answer(&context, Call::ResumeGrants(resume)).await
 }

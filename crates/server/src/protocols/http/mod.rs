@@ -40,6 +40,7 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/invitations", get(invitations::list).post(invitations::change))
         .route("/v1/join", post(invitations::join))
         .route("/v1/upgrade", post(members::upgrade))
+        .route("/v1/resume-grants", post(members::resume_grants))
         .route("/v1/tokens", get(tokens::list).post(tokens::change))
         .route("/v1/namespaces", get(tokens::namespaces).post(tokens::change_namespace))
         .route("/v1/session", get(super::session::session))

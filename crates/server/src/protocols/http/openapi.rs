@@ -35,7 +35,7 @@ use crate::protocols::session;
         leases::claim, leases::extend, leases::release, leases::acquire, leases::transfer,
         leases::revoke, leases::pin, leases::unpin, leases::get, leases::list, leases::count,
         leases::wait, history::history, leases::check, watch::watch, backup::backup,
-        members::list, members::change, members::upgrade, hello::hello,
+        members::list, members::change, members::upgrade, members::resume_grants, hello::hello,
         tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
         introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,

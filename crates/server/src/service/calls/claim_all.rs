@@ -66,8 +66,15 @@ fn command(claim: &ClaimAll) -> Result<(Command, Ttl), Problem> {
         keys.push(key);
     }
     let identity = parse::instance(claim.instance, claim.seq, rand::random)?;
-    let first =
-        prepare::claim_of(keys[0].clone(), &claim.holder, identity, claim.ttl_ms, claim.value.as_deref())?;
+    let options = prepare::grant_options(claim.instance, claim.manual);
+    let first = prepare::claim_of(
+        keys[0].clone(),
+        &claim.holder,
+        identity,
+        claim.ttl_ms,
+        claim.value.as_deref(),
+        options,
+    )?;
     let claims = lease::ClaimAll::new(keys.into_iter().map(|key| Claim { key, ..first.clone() }).collect());
     let claims = claims.ok_or_else(|| bad_names(format!("give 2 to {CLAIM_NAMES_MAX} different names")))?;
     Ok((Command::ClaimAll(claims), parse::deadline(claim.deadline_ms)?))

@@ -23,7 +23,9 @@ impl Service {
                 let release_cooldown_max = table.settings().release_cooldown_max(&key.namespace);
                 let grant = view.as_ref().and_then(|view| view.grant.as_ref()).filter(|_| with_keys);
                 let keys = grant.and_then(|grant| keys_of(table, &key.namespace, grant.token));
-                CallResult::Lease { key, view, keys, release_cooldown_max, at }
+                let pool_size = table.pool_size(&key).or_else(|| table.pool_size(&key.pool()?.0));
+                let pause_left = table.pause_left();
+                CallResult::Lease { key, view, keys, release_cooldown_max, pool_size, pause_left, at }
             }),
             Err(problem) => responder.reject(problem),
         }

@@ -32,7 +32,7 @@ impl Service {
         let (advice, is_worker) =
             self.at_leader(&self.peers.shard_polls, &query, || self.local_shards(&request, may_work)).await?;
         if is_worker {
-            self.shards.remember(&key, request.slots, wall_millis());
+            self.shards.remember(&key, self.size_in_use(&key).unwrap_or(request.slots), wall_millis());
         }
         Ok(advice)
     }
@@ -51,14 +51,18 @@ impl Service {
             return Err(no_leader());
         }
         let now_ms = wall_millis();
-        let recent = self.shards.recent_plan(&key, request.slots, now_ms);
-        let plan = recent.clone().unwrap_or_else(|| Arc::new(Plan::new(&self.snapshot(&key, request.slots))));
+        let served = self.size_in_use(&key).or_else(|| Some(self.backend.pool_queue(&key, 0)?.slots));
+        let size = served.unwrap_or(request.slots);
+        let recent = self.shards.recent_plan(&key, size, now_ms);
+        let current = recent.clone().unwrap_or_else(|| Arc::new(Plan::new(&self.snapshot(&key, size))));
+        let plan =
+            if size == request.slots { Arc::clone(&current) } else { self.next_plan(&key, request.slots) };
         let is_worker = may_work && plan.shares.contains_key(holder.as_str());
         if is_worker {
-            self.shards.remember(&key, request.slots, now_ms);
+            self.shards.remember(&key, size, now_ms);
         }
         if is_worker && recent.is_none() {
-            self.shards.record_plan(&key, &plan, now_ms);
+            self.shards.record_plan(&key, &current, now_ms);
         }
 
         let mut advice = ShardAdvice::default();
@@ -73,8 +77,21 @@ impl Service {
         let interval_ms = if plan.is_changing { CHANGING_MS } else { RESTING_MS };
         advice.wait_ms =
             if is_worker { interval_ms.max(self.shards.pace(&key.namespace, now_ms)) } else { interval_ms };
-        advice.warnings = self.warnings(&key, &plan);
+        advice.warnings = self.warnings(&key, &current, request.slots);
         Ok((advice, is_worker))
+    }
+
+    fn size_in_use(&self, pool: &Key) -> Option<u32> {
+        let mut size = None;
+        self.backend.peek(&mut |table, _| size = table.pool_size(pool));
+        size
+    }
+
+    /// The shares of the workers that wait for the pool to take their size. With those, they keep
+    /// enough waiters to take all slots at once.
+    fn next_plan(&self, pool: &Key, slots: u32) -> Arc<Plan> {
+        let (waiters, slots) = (self.waiters_of(pool), vec![Slot::Free; slots as usize]);
+        Arc::new(Plan::new(&Snapshot { slots, waiters, is_paused: true }))
     }
 
     /// The first `slots` slots of a pool, in this member's table.
@@ -96,23 +113,30 @@ impl Service {
     }
 
     fn snapshot(&self, pool: &Key, slots: u32) -> Snapshot {
-        let waiters = self.backend.pool_queue(pool, WAITERS_MAX).map(|view| view.waiters).unwrap_or_default();
-        let waiters = self.map_in_table(&waiters, |_, now, waiter| {
-            waiter.live.then(|| Waiter {
-                holder: waiter.holder.as_str().to_owned(),
-                waited_ms: waiter.arrival.map_or(0, |arrival| arrival.at.until(now).as_millis()),
-                slots: waiter.slots.unwrap_or(slots),
-            })
-        });
-        Snapshot { slots: self.slots_of(pool, slots), waiters }
+        let mut is_paused = false;
+        self.backend.peek(&mut |table, _| is_paused = table.pause_left().is_some());
+        let waiters = self.waiters_of(pool);
+        Snapshot { slots: self.slots_of(pool, slots), waiters, is_paused }
     }
 
-    fn warnings(&self, pool: &Key, plan: &Plan) -> Vec<String> {
+    fn waiters_of(&self, pool: &Key) -> Vec<Waiter> {
+        let waiters = self.backend.pool_queue(pool, WAITERS_MAX).map(|view| view.waiters).unwrap_or_default();
+        self.map_in_table(&waiters, |_, now, waiter| {
+            Some(Waiter {
+                holder: waiter.holder.as_str().to_owned(),
+                waited_ms: waiter.arrival.map_or(0, |arrival| arrival.at.until(now).as_millis()),
+                slots: waiter.slots.filter(|_| waiter.live)?,
+            })
+        })
+    }
+
+    /// The warnings for a worker with `count` shards.
+    fn warnings(&self, pool: &Key, plan: &Plan, count: u32) -> Vec<String> {
         let name = pool.name.as_str();
-        let size = plan.other_size.iter().map(|Waiter { holder, slots, .. }| {
+        let size = (count != plan.slots).then(|| {
             format!(
-                "{name:?} has {} shards here, and {slots} at the worker {holder:?}, so the two can process the same \
-                 key, and nothing is balanced: give all workers the same count",
+                "{name:?} has {count} shards here, but runs with {0}, so this worker gets none until the workers \
+                 with {0} have stopped. Unless a deployment changes it, give all workers the same count",
                 plan.slots
             )
         });
@@ -122,7 +146,7 @@ impl Service {
                  for a minute: end that process, or revoke its shards"
             )
         });
-        size.chain(stuck).collect()
+        size.into_iter().chain(stuck).collect()
     }
 }
 

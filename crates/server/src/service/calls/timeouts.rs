@@ -3,6 +3,7 @@
 //! | state | code | kind |
 //! |---|---|---|
 //! | the lease is held | `still_held`, with the holder | refused |
+//! | new grants are paused, or the pool has another size | `still_held` | refused |
 //! | the lease is free, or there is no leader | `no_leader` or similar | unavailable |
 //! | this member is behind the requested revision | `behind` | unavailable |
 //!
@@ -13,7 +14,7 @@ use api::wire::{Code, Problem};
 use lease::{Key, LeaseView, Quoted, Revision, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
-use crate::service::replies::refusals::lease_named;
+use crate::service::replies::refusals::{lease_named, paused};
 use crate::service::replies::unavailable::unavailable;
 use crate::service::{CallResult, Responder, Service, retry_after_ms};
 
@@ -56,6 +57,15 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 
 /// The error for a timed-out acquire of a slot.
 fn pool(key: &Key, slots: u32, table: &Table, at: Reading) -> Problem {
+    if let Some(size) = table.pool_size(key).filter(|size| *size != slots) {
+        let problem = still_held(key, None, at, |lease, _| {
+            format!(
+                "{lease} is in use as a pool of {size}, so a caller with the size {slots} gets no slot until \
+                 those callers have stopped: give every caller the same size"
+            )
+        });
+        return problem.in_field("slots");
+    }
     let mut keys = (0..slots).filter_map(|slot| key.pool_slot(slot));
     if let Some(free) = keys.find(|slot| table.is_free(slot)) {
         return undecided(&free, at);
@@ -63,6 +73,13 @@ fn pool(key: &Key, slots: u32, table: &Table, at: Reading) -> Problem {
     still_held(key, None, at, |lease, _| {
         format!("{lease} had no free slot (of {slots}) within the call's timeout_ms: acquire it again")
     })
+}
+
+/// The error for a call that has timed out because new grants are paused, if they are.
+pub(in crate::service) fn during_pause(key: &Key, table: &Table, at: Reading) -> Option<Problem> {
+    let remaining = table.pause_left().filter(|_| is_free(table.get(key).as_ref()))?;
+    let problem = paused(Code::StillHeld, &lease_named(key.name.as_str(), key.namespace.as_str()), remaining);
+    Some(Problem { revision: Some(at.revision.0), ..problem })
 }
 
 impl Service {
@@ -76,9 +93,11 @@ impl Service {
         at: Reading,
         responder: impl Responder,
     ) {
-        let explain = move |table: &Table, at| match slots {
-            Some(slots) => pool(&key, slots, table, at),
-            None => acquire(&key, table.get(&key), at),
+        let explain = move |table: &Table, at| {
+            during_pause(&key, table, at).unwrap_or_else(|| match slots {
+                Some(slots) => pool(&key, slots, table, at),
+                None => acquire(&key, table.get(&key), at),
+            })
         };
         let mut problem = None;
         self.backend

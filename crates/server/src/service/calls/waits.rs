@@ -144,17 +144,6 @@ impl Service {
         let id = self.backend.acquire(caller.credential(), claim, options, Box::new(reply));
         Ok((PendingWait { service: Arc::clone(self), id, key, what, observed }, timeout))
     }
-
-    /// Builds an error from this member's view of a lease.
-    fn problem_from_view(
-        &self,
-        key: &Key,
-        to_problem: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
-    ) -> Problem {
-        let mut problem = None;
-        self.backend.peek(&mut |table, at| problem = Some(to_problem(table.get(key), at)));
-        problem.unwrap_or_else(|| to_problem(None, replica::Reading::default()))
-    }
 }
 
 impl PendingWait {
@@ -197,10 +186,13 @@ impl PendingWait {
         self.cancel();
         let WaitKind::Wait { after } = self.what else { return None };
         let trouble = self.service.backend.status().trouble;
-        Some(
-            self.service
-                .problem_from_view(&self.key, |view, at| timeouts::wait(&self.key, after, trouble, view, at)),
-        )
+        let mut problem = None;
+        self.service.backend.peek(&mut |table, at| {
+            let paused = timeouts::during_pause(&self.key, table, at).filter(|_| trouble.is_none());
+            problem =
+                paused.or_else(|| Some(timeouts::wait(&self.key, after, trouble, table.get(&self.key), at)));
+        });
+        problem
     }
 
     /// Whether this is an acquire with the field `direct`.

@@ -74,6 +74,8 @@ pub(in crate::service) fn free_lease(key: &Key, at: Reading) -> Lease {
         keys: None,
         revision: at.revision.0,
         stale: None,
+        grants_paused_ms: None,
+        pool_size: None,
     }
 }
 

@@ -88,6 +88,26 @@ pub(in crate::service) fn refused(
             );
             Problem::new(Code::Forbidden, message)
         }
+        Refusal::Paused { remaining } => paused(Code::Cooldown, &lease, remaining),
+        Refusal::PoolSize { size } => {
+            let message = format!("{lease} is a slot of a pool that is in use with the size {size}: retry");
+            Problem::new(Code::Conflict, message)
+        }
+        Refusal::IsPool { size } => {
+            let message = format!(
+                "{lease} is in use as a pool of {size}, whose slots this call would not exclude. Nothing was \
+                 done; ask for a slot (--slots {size}), or use another name"
+            );
+            Problem::new(Code::Conflict, message)
+        }
+        Refusal::IsNoPool { holder } => {
+            let message = format!(
+                "{lease} is held as a single lease by {}, which a slot would not exclude. Nothing was done; \
+                 give every caller the same number of slots, or use another name for the pool",
+                Quoted(holder.as_str())
+            );
+            Problem::new(Code::Conflict, message)
+        }
         Refusal::ClusterVersion { needed, current } => version_too_low(needed, current),
         Refusal::OneOf { refusal, .. } => refused(request, *refusal, at, random),
         Refusal::Late => late(),
@@ -117,6 +137,18 @@ pub(in crate::service) fn refused(
             Problem::new(Code::Unknown, "a call on leases got the answer to a transaction: report this bug")
         }
     }
+}
+
+/// The error for a lease that cannot be granted during the pause of new grants.
+pub(in crate::service) fn paused(code: Code, lease: &str, remaining: Ttl) -> Problem {
+    let remaining_ms = remaining.as_millis();
+    let message = format!(
+        "{lease} cannot be granted for another {}: after a restore, a recovery or a failover of its database, \
+         the cluster may have forgotten a holder. Wait, or stop all earlier holders and run `tenure members \
+         resume-grants`",
+        Span(remaining_ms)
+    );
+    Problem { remaining_ms: Some(remaining_ms), ..Problem::new(code, message) }
 }
 
 /// The caller may not see other applications, so this error does not say who fills the limit.
@@ -245,6 +277,11 @@ pub(in crate::service) fn not_yours(
                  token belongs to"
             )
         }
+        (TokenMismatch::NoInstance, _) => format!(
+            "{} of {lease} belongs to a program, which would work on beside the next holder. Nothing was done; \
+             use `tenure revoke`, which lets it stop first, or give the instance of its claim",
+            grant_label(request)
+        ),
         _ => format!(
             "{} of {lease} belongs to another instance: use the token and the instance of your own \
              claim",

@@ -27,10 +27,12 @@ impl CallResult {
             CallResult::ClaimedAll { namespace, names, answer } => {
                 claim_all_reply(&namespace, names, answer, random)
             }
-            CallResult::Lease { key, view, keys, release_cooldown_max, at } => {
+            CallResult::Lease { key, view, keys, release_cooldown_max, pool_size, pause_left, at } => {
                 let mut lease = view.map_or_else(|| free_lease(&key, at), |view| lease_of(*view, at));
                 lease.keys = keys.map(|keys| *keys);
                 lease.release_cooldown_ms_max = lowered_cooldown_ms(release_cooldown_max);
+                lease.pool_size = pool_size;
+                lease.grants_paused_ms = pause_left.map(lease::Ttl::as_millis);
                 Reply::Lease(Box::new(lease))
             }
             CallResult::Page { views, limit, at } => Reply::Page(page_of(views, limit, at)),

@@ -27,7 +27,15 @@ impl Responder for Origin {
 fn store(fake: &Fake, [namespace, name, holder]: [&str; 3]) {
     let key = Key { namespace: Namespace::parse(namespace).unwrap(), name: Name::parse(name).unwrap() };
     let (holder, instance) = (Holder::parse(holder).unwrap(), Instance(1));
-    let command = Command::Claim(Claim { key, holder, instance, seq: Seq(1), ttl: TTL_DEFAULT, value: None });
+    let command = Command::Claim(Claim {
+        key,
+        holder,
+        instance,
+        seq: Seq(1),
+        ttl: TTL_DEFAULT,
+        value: None,
+        options: lease::GrantOptions::default(),
+    });
     let reply = Box::new(drop);
     fake.propose(Proposal::new(command, TTL_DEFAULT, reply));
 }

@@ -25,6 +25,7 @@ fn claim(handle: &Handle, name: &str, deadline_ms: u64) -> Answer {
             seq: Seq(1),
             ttl: Ttl::from_millis(60_000),
             value: None,
+            options: lease::GrantOptions::default(),
         }),
         Ttl::from_millis(deadline_ms),
         Box::new(move |answer| drop(told.send(answer))),

@@ -5,7 +5,8 @@
 //!
 //! | lost in the failover | no longer checked |
 //! |---|---|
-//! | a grant, its instance or its higher ttl, with an asynchronous standby | beliefs in that grant, and its early end |
+//! | a grant's instance or its higher ttl, with an asynchronous standby | beliefs in that grant, and its early end |
+//! | a whole grant, unless the cluster version has the pause of new grants and no token can repeat | the same |
 //! | any entry, with an asynchronous standby | the runs of the job calls that were pending at its time |
 //! | a term that is ahead of the new primary's clock | that terms, tokens and revisions exceed the lost ones |
 //! | every entry since the cluster was created | that the loss is reported, and that revisions exceed the lost ones |
@@ -81,7 +82,7 @@ pub(crate) fn appended(entry: &Entry) {
             return it.committed(&entry);
         }
         it.model.replay(id.term, &record.content);
-        if id.index == 1 || matches!(record.content, Content::Begin { lost: true }) {
+        if id.index == 1 || matches!(record.content, Content::Begin { lost: true, .. }) {
             it.invariants.renewed(&it.model.tokens(), table, at, disruption);
         }
         Ok(())
@@ -134,13 +135,19 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
             |log: &LogChecker| log.history.log.last().map_or(EntryId::default(), |record| record.id);
         let key_revision = |log: &LogChecker| log.history.table.keyspace(&etcd_namespace()).revision();
         let (before, revision_before) = (last_id(log), key_revision(log));
+        let mut forgotten = Vec::new();
         if last < before.index {
             let unprotected = log.history.truncate(last);
             let lost_since = log.commit_times.split_off(last as usize)[0];
             if !is_synchronous {
                 it.invariants.occurrences.commits_lost(lost_since..now());
                 it.summary.counters.add(Counter::GrantLost, unprotected.len() as u64);
-                it.invariants.ledger.cut.extend(unprotected);
+                let table = &log.history.table;
+                let is_covered =
+                    |token: &lease::Token| table.settings().can_pause() && table.grant(*token).is_none();
+                let uncovered: Vec<_>;
+                (forgotten, uncovered) = unprotected.into_iter().partition(is_covered);
+                it.invariants.ledger.cut.extend(uncovered);
             }
             it.summary.counters.add(Counter::EntryLost, before.index - last);
             it.summary.counters.add(Counter::TermLost, u64::from(last_id(log).term < before.term));
@@ -162,6 +169,7 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
         };
         it.invariants.keys.recovered(now(), recovery);
         if let Some(term) = repeatable_term {
+            it.invariants.ledger.cut.extend(forgotten);
             it.summary.counters.count(Counter::TermRepeatable);
             it.repeatable_term = it.repeatable_term.max(Some(term));
             it.repeatable_revision = log.highest_revision;

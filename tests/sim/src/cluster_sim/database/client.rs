@@ -23,12 +23,18 @@ pub(crate) struct Client {
     appends: Connection,
     snapshots: Connection,
     others: Connection,
+    is_lossless: bool,
 }
 
 impl Client {
     pub(crate) fn new(host: u64, database: &SimDatabase, network: &SimNetwork) -> Client {
         let connection = || Connection::new(host, database, network);
-        Client { appends: connection(), snapshots: connection(), others: connection() }
+        Client {
+            appends: connection(),
+            snapshots: connection(),
+            others: connection(),
+            is_lossless: database.state().is_synchronous,
+        }
     }
 }
 
@@ -55,6 +61,10 @@ fn write<T: Send + 'static>(on: &Connection, change: Change, result: fn(u64) -> 
 }
 
 impl Database for Client {
+    fn is_lossless(&self) -> bool {
+        self.is_lossless
+    }
+
     fn append(&self, append: Append) -> DatabaseFuture<AppendOutcome> {
         self.appends.call(move |database, run| async move {
             let id = append.id();

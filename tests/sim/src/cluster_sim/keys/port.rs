@@ -88,7 +88,15 @@ async fn find(handle: &Handle, lease: i64, lost: Option<Token>) -> Option<Option
 pub(super) async fn grant(cluster: &Cluster, lease: i64, ttl: Ttl) -> Option<GrantInfo> {
     let key = Key { namespace: etcd_namespace(), name: lease_name(lease) };
     let (holder, instance) = (front_end::holder("etcd"), marked_instance(lease as u32));
-    let claim = Command::Claim(Claim { key, holder, instance, seq: Seq(1), ttl, value: None });
+    let claim = Command::Claim(Claim {
+        key,
+        holder,
+        instance,
+        seq: Seq(1),
+        ttl,
+        value: None,
+        options: lease::GrantOptions::default(),
+    });
     match call(cluster, |handle| async move { propose(&handle, claim).await }).await? {
         Outcome::Granted(grant) => Some(grant),
         _ => None,

@@ -7,14 +7,16 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use lease::Recovery;
+use lease::batches::Command;
 use replica::log::{Disk as _, MemoryDisk};
-use replica::{Backup, BootstrapMode, Handle, MemberStorage};
+use replica::{Backup, BootstrapMode, Handle, MemberStorage, Proposal};
 
-use crate::cluster_sim::checker;
 use crate::cluster_sim::cluster::{Cluster, address};
 use crate::cluster_sim::executor::{sleep, with_rng};
 use crate::cluster_sim::restarts::CLUSTER_ID;
+use crate::cluster_sim::{GRANT_PAUSE, checker};
 use crate::counters::Counter;
+use crate::rng::SECOND;
 use crate::workload::etcd_namespace;
 
 /// The seconds since 2020 at the restore.
@@ -48,6 +50,14 @@ pub(crate) async fn run(cluster: &Cluster) {
     });
     checker::record_check("a backup can be restored", restored.map(drop));
     cluster.start(member);
+    // The operator ends the pause once every old belief has ended.
+    sleep(GRANT_PAUSE).await;
+    while let Some((_, handle)) = cluster.handle_of(member)
+        && handle.peek(|table, _| table.pause_left().is_some())
+    {
+        handle.propose(Proposal::new(Command::ResumeGrants, lease::DEADLINE_DEFAULT, Box::new(drop)));
+        sleep(SECOND).await;
+    }
 }
 
 fn back_up(handle: &Handle) -> Result<Backup, String> {
