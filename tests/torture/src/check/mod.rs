@@ -14,7 +14,7 @@
 //! | H6 linear | the history is linearizable |
 //! | H7 waiters | each wait ends once, and reports a lease as free only if it was |
 //! | H8 liveness | all members serve after the last fault; holders keep leases that they extend |
-//! | H9 pools | a slot is within its caller's size; no caller waits beside a free slot |
+//! | H9 pools | a slot is within its caller's size, and all believers have one size; no caller waits beside a free slot |
 //! | H10 cooldowns | no lease is granted during its cooldown |
 //! | H11 sets | the leases of one call are held together; a claim grants all of them or none |
 //! | H12 values | a grant has the values that its holder set, and reads return them |

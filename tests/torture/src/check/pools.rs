@@ -1,26 +1,30 @@
 //! H9, pools.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
-use super::evidence::{Op, pool_slot};
+use super::evidence::{Belief, Op, pool_slot};
 use super::{Evidence, Finding, MS, Part};
 use crate::history::{Call, Change, Nanos};
 
-/// **H9.** A caller gets a slot of the pool that it named, and within the size that it gave. With
-/// H1, this limits the number of believers. Outside fault periods, no caller keeps waiting beside
-/// a free slot.
+/// **H9.** A caller gets a slot of the pool that it named, and within the size that it gave. Clients
+/// that gave different sizes never believe at once. With H1, this limits the number of believers.
+/// Outside fault periods, no caller keeps waiting beside a free slot, unless the pool is also in use
+/// with another size.
 ///
-/// Needs the log and calls. There are no exceptions.
+/// Needs the log and calls. A grant that another client has ended at once is exempt.
 pub(crate) fn pools(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     // The largest size that each client gave for each pool, and the index of that call.
     let mut sizes: BTreeMap<(&str, &str), (u32, usize)> = BTreeMap::new();
+    let uses = uses(evidence);
+    one_size(evidence, &mut finding);
     for op in &evidence.ops {
         let Call::AcquireSlot { slots, .. } = op.invoke.call else { continue };
         let largest = sizes.entry((&op.invoke.client, &op.invoke.lease)).or_insert((slots, op.invoked));
         *largest = (*largest).max((slots, op.invoked));
         within_size(op, slots, &mut finding);
-        served(evidence, op, slots, &mut finding);
+        served(evidence, op, slots, &uses, &mut finding);
     }
     // The log also has the grants that no response reported.
     for grant in evidence.grants.values() {
@@ -34,6 +38,73 @@ pub(crate) fn pools(evidence: &Evidence<'_>) -> Finding {
     finding
 }
 
+/// A time in which a client waits for a slot, or holds one.
+struct Use<'a> {
+    pool: &'a str,
+    slots: u32,
+    during: RangeInclusive<Nanos>,
+}
+
+fn size_of(op: &Op<'_>) -> Option<u32> {
+    if let Call::AcquireSlot { slots, .. } = op.invoke.call { Some(slots) } else { None }
+}
+
+/// All calls to pools, and the grants that they may have won.
+fn uses<'a>(evidence: &Evidence<'a>) -> Vec<Use<'a>> {
+    let mut uses = Vec::new();
+    for op in &evidence.ops {
+        let Some(slots) = size_of(op) else { continue };
+        let from = evidence.at(op.invoked);
+        let ended = op.returned().or_else(|| evidence.gone.get(op.invoke.client.as_str()).copied());
+        uses.push(Use {
+            pool: &op.invoke.lease,
+            slots,
+            during: from..=ended.map_or(Nanos::MAX, |it| evidence.at(it)),
+        });
+    }
+    for grant in evidence.grants.values() {
+        let Some((pool, _)) = pool_slot(grant.lease) else { continue };
+        let from = evidence.seen_at(grant.granted);
+        let calls = evidence
+            .ops
+            .iter()
+            .filter(|op| op.invoke.client == grant.holder && evidence.at(op.invoked) <= from);
+        let Some(slots) = calls.filter_map(size_of).next_back() else { continue };
+        uses.push(Use {
+            pool,
+            slots,
+            during: from..=grant.ended.map_or(Nanos::MAX, |(it, _)| evidence.seen_at(it)),
+        });
+    }
+    uses
+}
+
+fn one_size(evidence: &Evidence<'_>, finding: &mut Finding) {
+    let won: BTreeMap<u64, (&str, u32)> = evidence
+        .ops
+        .iter()
+        .filter_map(|op| Some((op.granted()?, (op.invoke.lease.as_str(), size_of(op)?))))
+        .collect();
+    // For each pool and size, the belief that lasts longest among those that have begun.
+    let mut longest: BTreeMap<(&str, u32), &Belief<'_>> = BTreeMap::new();
+    for belief in evidence.beliefs.iter().filter(|belief| !evidence.cut.contains(&belief.token)) {
+        let Some(&(pool, slots)) = won.get(&belief.token) else { continue };
+        for ((_, other), earlier) in longest.iter().filter(|((of, size), _)| *of == pool && *size != slots) {
+            if belief.from < earlier.to {
+                let message = format!(
+                    "{} believed in {} of {slots} slots, while {} believed in {} of {other}",
+                    belief.client, belief.lease, earlier.client, earlier.lease
+                );
+                finding.broken(earlier.began, belief.began, message);
+            }
+        }
+        let known = longest.entry((pool, slots)).or_insert(belief);
+        if known.to < belief.to {
+            *known = belief;
+        }
+    }
+}
+
 fn within_size(op: &Op<'_>, slots: u32, finding: &mut Finding) {
     let (Some(_), Some(returned)) = (op.granted(), op.returned()) else { return };
     let (client, pool) = (&op.invoke.client, &op.invoke.lease);
@@ -44,10 +115,16 @@ fn within_size(op: &Op<'_>, slots: u32, finding: &mut Finding) {
     }
 }
 
-fn served(evidence: &Evidence<'_>, op: &Op<'_>, slots: u32, finding: &mut Finding) {
+fn served(evidence: &Evidence<'_>, op: &Op<'_>, slots: u32, uses: &[Use<'_>], finding: &mut Finding) {
     let Some(returned) = op.returned() else { return };
     let (from, to) = (evidence.at(op.invoked), evidence.at(returned));
-    if evidence.faults.within(from, to) {
+    let is_rival = |it: &Use<'_>| {
+        it.pool == op.invoke.lease
+            && it.slots != slots
+            && *it.during.start() <= to
+            && from <= *it.during.end()
+    };
+    if evidence.faults.within(from, to) || uses.iter().any(is_rival) {
         return finding.excuse();
     }
     finding.count_in(Part::Delay);

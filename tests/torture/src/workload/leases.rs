@@ -7,10 +7,11 @@ use rand::seq::IteratorRandom;
 /// The only pool.
 pub(crate) const POOL: &str = "pool";
 
-/// The size that client number `client` gives for the pool. Sizes differ, so that a slot can be
-/// beyond its caller's size.
-pub(crate) fn pool_size(client: usize) -> u32 {
-    if client.is_multiple_of(2) { 2 } else { 3 }
+/// The size that all clients give for the pool now. It changes every few seconds, as in a rolling
+/// deployment, so calls with both sizes meet.
+pub(crate) fn pool_size() -> u32 {
+    const PERIOD_NANOS: u64 = 8_000_000_000;
+    if (crate::clock::now() / PERIOD_NANOS).is_multiple_of(2) { 2 } else { 3 }
 }
 
 /// A lease that is held on its own.

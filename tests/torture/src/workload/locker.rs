@@ -25,8 +25,6 @@ pub(super) struct Locker {
     pub(super) holder: Holder,
     /// The options of the holder's session, for further sessions.
     pub(super) options: Options,
-    /// The size that it gives for the pool.
-    pub(super) slots: u32,
     /// Selects the next operation, and makes names and values unique.
     pub(super) turn: usize,
 }
@@ -48,9 +46,10 @@ impl Locker {
     }
 
     async fn hold_slot(&mut self) {
-        let call = Call::AcquireSlot { ttl_ms: millis(TTL), slots: self.slots };
+        let slots = leases::pool_size();
+        let call = Call::AcquireSlot { ttl_ms: millis(TTL), slots };
         let ops = self.invoke(&[leases::POOL.to_owned()], &call, None);
-        let outcome = self.holder.session.hold_slot(self.acquire(leases::POOL), self.slots).await;
+        let outcome = self.holder.session.hold_slot(self.acquire(leases::POOL), slots).await;
         let guards = self.adopt(&ops, outcome.map(|guard| vec![guard]));
         self.holder.rest(200, 800).await;
         self.release(guards).await;

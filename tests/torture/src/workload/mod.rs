@@ -124,7 +124,7 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
             if i < args.holders {
                 holders.spawn(holder.run());
             } else {
-                holders.spawn(Locker { holder, options, slots: leases::pool_size(i), turn: i }.run());
+                holders.spawn(Locker { holder, options, turn: i }.run());
             }
         }
         for (i, (name, lease, task)) in args.tasks(endpoints.len()).into_iter().enumerate() {

@@ -42,6 +42,26 @@ fn h9_caller_waits_beside_a_free_slot() {
 }
 
 #[test]
+fn h9_believers_with_two_sizes() {
+    let script = format!(
+        "{SLOT}
+        6    c1 believes p/1 7 until 900 ttl 1000
+        10   c2 slot p 1000 of 3 -> granted 8 p/0 @15
+        13   m1 sees 2 p/0 granted 8 c2
+        16   c2 believes p/0 8 until 900 ttl 1000"
+    );
+    bad(Rule::H9Pools, &script, 6, 16);
+    good(Rule::H9Pools, &script.replace("of 3", "of 2"));
+}
+
+#[test]
+fn h9_caller_with_another_size_waits_beside_a_free_slot() {
+    let script = format!("{SLOT}\n 10 c2 slot p 1000 of 3 -> refused still_held @3010");
+    good(Rule::H9Pools, &script);
+    bad(Rule::H9Pools, &script.replace("of 3", "of 2"), 10, 3010);
+}
+
+#[test]
 fn h9_caller_with_a_slot_does_not_wait() {
     good(Rule::H9Pools, &format!("{}\n 4 m1 sees 2 p/1 confirmed 7", SLOT.replace("@5", "@400")));
     bad(Rule::H9Pools, &SLOT.replace("@5", "@400").replace("3    m1", "300  m1"), 0, 400);

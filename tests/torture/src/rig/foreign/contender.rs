@@ -65,7 +65,7 @@ impl Context {
             let (mode, names) = match turn % 6 {
                 _ if index == 0 => (Mode::Wait, vec![leases::plain(&mut rng)]),
                 0 if kind.has_pools_and_sets() => {
-                    (Mode::Slot(leases::pool_size(index)), vec![leases::POOL.to_owned()])
+                    (Mode::Slot(leases::pool_size()), vec![leases::POOL.to_owned()])
                 }
                 1 | 4 => (Mode::Once, vec![leases::periodic(&mut rng)]),
                 2 if kind.has_pools_and_sets() => (Mode::Wait, leases::set(&mut rng)),

@@ -22,6 +22,9 @@ const CUT: u64 = 1;
 /// How long the primary runs without its standby.
 const ALONE_FOR: Duration = Duration::from_secs(1);
 
+/// Longer than the ttl of any lease that the clients take and release.
+const BELIEFS_LAST: Duration = Duration::from_secs(5);
+
 /// Promotes a synchronous standby. Nothing may be lost.
 pub(super) fn synchronous(cluster: &mut Cluster, variant: u64) -> Result<(), RunError> {
     let (primary, standby) = (cluster.database.primary.node, cluster.database.standby.node);
@@ -39,6 +42,7 @@ pub(super) fn synchronous(cluster: &mut Cluster, variant: u64) -> Result<(), Run
     }
     let revision = cluster.stage.world.observers.seen.look(1).revision;
     replace_primary(cluster, None)?;
+    end_pause(cluster, Duration::ZERO)?;
     recover(cluster)?;
     record_missed_ends(cluster, revision)?;
     cluster.stage.end(&fault);
@@ -79,6 +83,7 @@ pub(super) fn asynchronous(cluster: &mut Cluster, variant: u64) -> Result<(), Ru
     if restarts {
         cluster.stage.world.members.iter_mut().try_for_each(Member::start)?;
     }
+    end_pause(cluster, BELIEFS_LAST)?;
     recover(cluster)?;
     let lease = cluster.call("a get", async |session| session.get(NAMESPACE, &canary.name).await)?;
     if lease.held.is_some() {
@@ -123,6 +128,19 @@ fn replace_primary(cluster: &mut Cluster, lost: Option<LostCommits>) -> Result<(
     database.primary.kill()?;
     world.recorder.note(Fact::Failover(Failover { lost }));
     database.promote()
+}
+
+/// Waits until the cluster pauses new grants, and ends that pause `after` some time, as an operator may.
+fn end_pause(cluster: &mut Cluster, after: Duration) -> Result<(), RunError> {
+    wait_until("the pause of new grants", || {
+        let lease = cluster.call("a get", async |session| session.get(NAMESPACE, "any").await)?;
+        Ok(lease.grants_paused_ms.is_some())
+    })?;
+    cluster.stage.rest(after)?;
+    let resume = api::calls::Call::ResumeGrants(api::wire::ResumeGrants::default());
+    cluster
+        .call("the end of the pause", async |session| session.execute(resume.clone(), ALONE_FOR).await)
+        .map(drop)
 }
 
 /// Waits until all servers use the new primary, and then gives it a standby.
