@@ -35,7 +35,6 @@ type Client struct {
 	tasks        sync.WaitGroup // calls, leases and cleanups
 	overruns     sync.WaitGroup // leases whose work outlasts Close; only tasks add to it
 	chores       chores
-	warnedPools  sync.Map // names of pools whose size the log has reported
 	heldSlots    sync.Map // the grantID of each slot that a Lease has, until its release
 
 	shutdownBudget shutdownBudget

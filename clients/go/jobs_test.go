@@ -35,19 +35,6 @@ func TestPoolGivesEachCallerOneSlot(t *testing.T) {
 	equal(t, (<-third).Name(), second.Name())
 }
 
-func TestSmallerPoolWarns(t *testing.T) {
-	f := setUp(t)
-	must(f.Lock(ctx, "gpu/2", longTTL))
-	for slots, warns := range map[int]bool{2: true, 3: false} {
-		var log strings.Builder
-		f.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		client := connect(t, f.config)
-		check(client.Do(ctx, "gpu", noWork, tenure.WithSlots(slots)))
-		check(client.Close())
-		equal(t, strings.Contains(log.String(), "pool=gpu"), warns)
-	}
-}
-
 func TestGroupHasAllLeasesOrNone(t *testing.T) {
 	f := setUp(t)
 	names := []string{"u\u0308", "a"}

@@ -94,9 +94,6 @@ func (c *Client) lock(ctx context.Context, name string, o options) (*Lease, erro
 		claimant.abandon()
 		return nil, err
 	}
-	if o.slots != nil && !o.isStandby { // A worker of Shards learns of another size from its polls.
-		c.spawn(func() { c.checkPoolSize(name, *o.slots) })
-	}
 	return startLease(ctx, claimant, b), nil
 }
 

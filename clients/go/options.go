@@ -45,8 +45,8 @@ func WithHolder(holder string) Option { return func(o *options) { o.holder = &ho
 // WithValue sets a text of up to 1 KiB that readers of the lease see.
 func WithValue(value string) Option { return func(o *options) { o.value = &value } }
 
-// WithSlots treats the name as a pool, and takes any one of the leases NAME/0 to NAME/(n-1). The
-// client logs a warning if it finds that another caller uses a larger pool.
+// WithSlots treats the name as a pool, and takes any one of the leases NAME/0 to NAME/(n-1). While
+// the pool is in use with another size, the call gets none.
 func WithSlots(n int) Option { return func(o *options) { o.slots = &n } }
 
 // WithTimeout limits the wait for the lease; 0 tries once. At the timeout, the cluster refuses the

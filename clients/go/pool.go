@@ -9,19 +9,6 @@ import (
 	"tenure/internal/clock"
 )
 
-// checkPoolSize warns, once for each pool, if the first slot beyond the pool is held. That is only
-// advice, so the read needs no quorum.
-func (c *Client) checkPoolSize(pool string, slots int) {
-	var state State
-	if c.fetch(c.cleanup, c.leasePath(slotName(pool, slots))+"?stale=true", &state) != nil || state.Held == nil {
-		return
-	}
-	if _, warned := c.warnedPools.LoadOrStore(pool, true); !warned {
-		c.log.Warn("tenure: another caller uses a larger pool; give all callers the same number of slots",
-			"pool", pool, "slots", slots, "lease", state.Name, "holder", state.Held.Holder)
-	}
-}
-
 // poolReader lists the slots of one holder. The waiters of Shards share one, because a worker can
 // cancel 32 of them at once, and each then searches the pool several times.
 type poolReader struct {

@@ -13,7 +13,7 @@ import (
 func TestSearchSkipsTheSlotsOfOtherCalls(t *testing.T) {
 	f := setUp(t)
 	proxy := proxyTo(f.config.Endpoints[0])
-	var lists, releases, staleReads atomic.Int64
+	var lists, releases atomic.Int64
 	config := f.config
 	config.Endpoints = []string{serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -21,8 +21,6 @@ func TestSearchSkipsTheSlotsOfOtherCalls(t *testing.T) {
 			lists.Add(1)
 		case r.URL.Path == "/v1/release":
 			releases.Add(1)
-		case r.URL.Query().Has("stale"):
-			staleReads.Add(1)
 		}
 		proxy.ServeHTTP(w, r)
 	}))}
@@ -33,7 +31,6 @@ func TestSearchSkipsTheSlotsOfOtherCalls(t *testing.T) {
 	must(f.Lock(ctx, "pool", opts...))
 	until(t, func() bool { return must(f.Get(ctx, "pool/0")).Held.HeldFor.Duration() > 5*time.Second })
 	must(client.Lock(ctx, "pool", opts...))
-	until(t, func() bool { return staleReads.Load() > 0 }) // The check of the pool's size.
 
 	waiting, cancel := context.WithCancel(ctx)
 	result := async(func() error { return failure(client.Lock(waiting, "pool", opts...)) })

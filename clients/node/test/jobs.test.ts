@@ -32,18 +32,6 @@ describe("jobs", { concurrency: true }, () => {
     assert.equal(third.name, second.name);
   });
 
-  test("only a smaller pool warns", async (other, namespace) => {
-    const codes: unknown[] = [];
-    process.on("warning", (warning: NodeJS.ErrnoException) => codes.push(warning.code));
-    await other.lock("gpu/2", LONG);
-    for (const slots of [3, 2]) {
-      await using client = await connect(namespace.options);
-      await client.lock("gpu", { slots });
-    }
-    await new Promise(setImmediate); // Warnings are emitted in the next tick.
-    assert.deepEqual(codes, ["TENURE_POOL_SIZE"]);
-  });
-
   test("a group has all leases or none", async (client, namespace) => {
     const names = ["u\u0308", "a"];
     const blocker = await client.lock("\u00fc", LONG);

@@ -14,7 +14,7 @@ async def released(member: Member) -> ReceivedCall:
 
 
 class Rules(unittest.IsolatedAsyncioTestCase):
-    async def test_confirmed_slot_needs_only_a_stale_read(self) -> None:
+    async def test_confirmed_slot_needs_no_further_call(self) -> None:
         async with session_with(member := Member()) as session:
             hold = asyncio.create_task(session.hold("a", slots=2, value="v"))
             first = await member.asked("acquire")
@@ -24,7 +24,6 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(again.body["value"], "v")
             await again.grant(slot=1)
             self.assertTrue((await hold).is_held())
-            self.assertIs((await member.asked("get")).body.get("stale"), True)
 
     async def test_grant_after_cancelled_is_released(self) -> None:
         for slots, slot, name in ((None, None, "a"), (2, 1, "a/1")):

@@ -50,14 +50,10 @@ class Pools(SessionTest):
         self.assertIsNone((await self.session.queue(guard.name)).pool)
         waiter.cancel()
 
-    async def test_only_a_different_size_gives_a_warning(self) -> None:
-        with self.assertLogs("tenure", "WARNING") as logs:
-            first, _ = [await self.other.hold(self.name, slots=2, holder="old") for _ in range(2)]
-            await first.release()
-            await self.session.hold(self.name, slots=1, holder="new")
-            await until(lambda: logs.output)
-        [warning] = logs.output
-        self.assertIn(f"{self.name}/1", warning)
+    async def test_different_size_gets_no_slot(self) -> None:
+        await self.other.hold(self.name, slots=2, holder="old")
+        with self.assertRaisesRegex(tenure.Refused, "pool of 2"):
+            await self.session.hold(self.name, slots=3, holder="new", timeout=0)
 
     async def test_nested_hold_is_refused_only_if_the_caller_has_all_slots(self) -> None:
         async with await self.session.hold(self.name, slots=2, holder="h") as outer:

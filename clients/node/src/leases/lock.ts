@@ -7,16 +7,11 @@ import { Claimant } from "./claimant.js";
 import { Keeper } from "./keeper.js";
 import { rejectNested } from "./nesting.js";
 import type { Session } from "./session.js";
-import { checkPoolSize } from "./slots.js";
 
 export async function lock(session: Session, name: string, terms: Terms): Promise<Keeper> {
   if (terms.timeoutMs !== 0 && !terms.independent) rejectNested(session, name, terms.slots);
   return withClaimant(session, [name], terms, async (claimant, signal) => {
-    const keeper = new Keeper(claimant, await claimant.win(name, signal));
-    // A worker of `shards` learns of another size from its polls.
-    if (terms.slots && !terms.standby)
-      void session.track(checkPoolSize(session, name, terms.slots));
-    return keeper;
+    return new Keeper(claimant, await claimant.win(name, signal));
   });
 }
 

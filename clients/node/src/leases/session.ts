@@ -29,8 +29,6 @@ export class Session {
   readonly open = new Scope();
   /** Aborts when `close` stops waiting for releases. */
   readonly cleanup = new Scope();
-  /** Pools whose size a warning has reported. */
-  readonly warnedPools = new Set<string>();
   /** The token of each slot that a lock call has returned, by name, until its release. */
   readonly heldSlots = new Map<string, bigint>();
   /** The running jobs, lock callbacks and calls of `lead`, and how long `close` waits for each. */

@@ -4,23 +4,8 @@ import type { GrantId } from "../connections/wire.js";
 import type { LeaseState } from "../messages.js";
 import { RATE_MIN, exactNow } from "../runtime/clock.js";
 import { EFFECT_MARGIN, discountDrift } from "../runtime/limits.js";
-import { warn } from "../runtime/warnings.js";
 import type { Terms } from "../settings/arguments.js";
 import type { Session } from "./session.js";
-
-/** Warns, once for each pool, if the first slot beyond the pool is held. */
-export async function checkPoolSize(session: Session, pool: string, slots: number): Promise<void> {
-  // The warning is only advice, so the read needs no quorum.
-  const path = session.leasePath(`${pool}/${slots}`) + "?stale=true";
-  const { name, held } = await session.read<LeaseState>(path, session.cleanup.signal);
-  if (!held || session.warnedPools.has(pool)) return;
-  session.warnedPools.add(pool);
-  warn(
-    "TENURE_POOL_SIZE",
-    `this call gives pool "${pool}" the size ${slots}, but "${held.holder}" holds "${name}": ` +
-      "give all callers the same number of slots",
-  );
-}
 
 /**
  * Reads the slots that a call may have won. Omits those that are older than the call, or that another

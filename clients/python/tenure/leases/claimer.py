@@ -3,15 +3,13 @@
 The claimer also knows the session's guards, and so detects nested holds.
 """
 
-import contextlib
-import logging
 from collections.abc import Callable, Sequence
 
 from ..belief import Belief
 from ..connections.call import SentAttempt
 from ..connections.channel import Channel
 from ..guard import Guard
-from ..outcome import NestedHold, Refused, TenureError, Unavailable, Unknown
+from ..outcome import NestedHold, Refused, Unavailable, Unknown
 from ..results import Fields
 from ..runtime.clock import SECOND
 from . import blocks
@@ -29,8 +27,6 @@ TIMEOUT_MS_MAX = 86_400_000
 #: Refusals of a confirmation that only mean that the grant is gone, or about to end.
 TOO_LATE = frozenset("lost stale_token not_yours held cooldown queued ending".split())
 
-_log = logging.getLogger("tenure")
-
 
 class Claimer:
     """Times are in ns of holder time."""
@@ -40,8 +36,6 @@ class Claimer:
         #: The guards that have not ended, by namespace and name. A lease has two if it was revoked
         #: with `now` and granted again before the first guard learned of it.
         self._guards: dict[tuple[str, str], list[Guard]] = {}
-        #: The first slots beyond their pools that a warning has named.
-        self._reported: set[tuple[str, str]] = set()
         #: Registers the young holds of `tenure.sync`: that of one lease, or all.
         self.adopt_young: Callable[[tuple[str, str] | None], None] = lambda _: None
 
@@ -67,10 +61,7 @@ class Claimer:
             return guard
         self.reject_nested(request)
         ends = None if timeout_at is None else timeout_at + int(WAIT_SLACK * SECOND)
-        guard = await self._take("acquire", request, ends)
-        if request.slots is not None and not request.standby:  # The advice checks that of shards.
-            self.channel.spawn(self._check_pool_size(request))
-        return guard
+        return await self._take("acquire", request, ends)
 
     def reject_nested(self, request: Request) -> None:
         """Raises NestedHold if the caller would wait for itself."""
@@ -246,20 +237,6 @@ class Claimer:
                 raise
             return None
         return Belief(sent_at, self.channel.clock.now(), grant)
-
-    async def _check_pool_size(self, request: Request) -> None:
-        namespace, name = beyond = (request.namespace, f"{request.name}/{request.slots}")
-        with contextlib.suppress(TenureError):
-            # The warning is only advice, so the read needs no quorum.
-            lease = await self.channel.ask("get", namespace=namespace, name=name, stale=True)
-            held = lease.get("held")
-            if held and beyond not in self._reported:
-                self._reported.add(beyond)
-                _log.warning(
-                    "pool %r has slots=%d here, but %r holds %r, so another client uses a larger "
-                    "size: give all clients the same size",
-                    *(request.name, request.slots, held["holder"], name),
-                )
 
 
 def _held_problem(guard: Guard, subject: str, remedy: str) -> Fields:
