@@ -3,11 +3,12 @@
 import os
 import signal
 import time
+from dataclasses import replace
 
 from rig import until
 
 from .fleet import Fleet
-from .judge import Figures, faults, figures
+from .judge import Figures, faults, figures, mixed_counts
 
 
 def _outcome(fleet: Fleet, since: float) -> Figures:
@@ -44,6 +45,21 @@ def replace_all(fleet: Fleet) -> Figures:
         fleet.stop(old)
         fleet.settle()
     return _outcome(fleet, since)
+
+
+def change_count(fleet: Fleet, count: int) -> float:
+    """A rolling deployment. Returns the seconds from the last old work until all new shards run."""
+    since = time.time()
+    fleet.options = replace(fleet.options, count=count)
+    for old in list(fleet.serving):
+        fleet.await_waiter(fleet.start())
+        fleet.stop(old)
+    fleet.settle()
+    terms = fleet.terms()
+    assert faults(terms) + mixed_counts(terms) == []
+    new = [term for term in terms if term.count == count and term.start > since]
+    firsts = [min(term.start for term in new if term.slot == slot) for slot in range(count)]
+    return max(firsts) - max(term.end for term in terms if term.count != count)
 
 
 def cut_off(fleet: Fleet) -> Figures:

@@ -54,6 +54,7 @@ class Replica:
         options: Options,
     ) -> None:
         self.name, self.language = name, language
+        self.count = options.count
         self.terms: list[Term] = []
         folder = new_folder(stack)
         self.log = folder / "stderr"
@@ -83,6 +84,7 @@ class Replica:
         for line in map(json.loads, lines):
             if "started" in line:
                 term = Term(self.name, line["slot"], int(line["started"]), line["at_ms"] / 1_000)
+                term.count = self.count
                 self._open[term.slot, term.token] = term
                 self.terms.append(term)
             elif "stopped" in line:

@@ -15,6 +15,8 @@ class Term:
     token: int
     start: float
     end: float = math.inf
+    #: The number of shards that the worker divides the keys by.
+    count: int = 0
 
 
 @dataclass(frozen=True)
@@ -41,6 +43,15 @@ def faults(terms: list[Term]) -> list[str]:
         f"{later} followed {earlier}"
         for earlier, later in _successions(terms)
         if later.start + 0.001 < earlier.end or later.token < earlier.token
+    ]
+
+
+def mixed_counts(terms: list[Term]) -> list[str]:
+    """The terms that ran at once under different counts. Those can work on the same key."""
+    return [
+        f"{one} ran beside {other}"
+        for one, other in itertools.combinations(terms, 2)
+        if one.count != other.count and max(one.start, other.start) + 0.001 < min(one.end, other.end)
     ]
 
 

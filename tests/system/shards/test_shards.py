@@ -10,7 +10,7 @@ from rig import Starting, Tenure, request, until
 
 from . import events
 from .fleet import LANGUAGES, POOL, Fleet, Options, prerequisites
-from .judge import Figures, Term, faults, figures
+from .judge import Figures, Term, faults, figures, mixed_counts
 
 pytestmark = pytest.mark.workers(4)
 
@@ -83,6 +83,33 @@ def test_faults_of_the_cluster_give_no_shard_two_owners(
     fleet.settle()
     assert events.kill_leader(fleet).moves == 0
     assert events.cut_off(fleet).moves > 0
+
+
+@MIXED
+@pytest.mark.parametrize("on_postgres", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_rolling_change_of_the_count_gives_no_key_two_workers(
+    stack: contextlib.ExitStack, languages: tuple[str, ...], on_postgres: bool
+) -> None:
+    options = Options(count=16, ttl_ms=60_000)
+    fleet = new_fleet(stack, languages, options, 3, on_postgres=on_postgres)
+    fleet.settle()
+    for count in (32, 16):
+        gap = events.change_count(fleet, count)
+        print(f"the change to {count} shards left a gap of {gap:.3f} s")
+        assert gap < 30, "the new workers have waited for an expiry"
+
+
+def test_worker_with_another_count_takes_nothing_and_is_reported(
+    stack: contextlib.ExitStack,
+) -> None:
+    fleet = new_fleet(stack, ("python",), SMALL, 1)
+    fleet.settle(0)
+    canary = fleet.start(options=replace(SMALL, count=32))
+    fleet.serving.remove(canary)
+    until("the report", lambda: troubles(fleet).get("other_slots") == 32, pause_min=1)
+    assert events.join(fleet).moves == 10
+    assert not canary.terms
+    assert (troubles(fleet)["slots"], troubles(fleet)["unowned"]) == (20, 0)
 
 
 @EACH
@@ -176,3 +203,9 @@ def test_judge_finds_two_owners_and_a_falling_token() -> None:
     assert (faults(good), figures(good, since=1)) == ([], Figures(1, 1, 1, 2))
     assert faults([first, Term("b", 0, 2, start=1)])
     assert faults([first, Term("b", 0, 0, start=3)])
+
+
+def test_judge_finds_two_counts_at_once() -> None:
+    old = Term("a", 0, 1, start=0, end=2, count=16)
+    assert mixed_counts([old, Term("b", 20, 2, start=1, count=32)])
+    assert not mixed_counts([old, Term("b", 20, 2, start=3, count=32)])
