@@ -1,7 +1,6 @@
 //! The flags and variables for TLS files and the bearer token.
 
 use std::path::{Path, PathBuf};
-use std::sync::Once;
 
 use clap::Args;
 use input::access::VARIABLE as ACCESS_FILE;
@@ -9,7 +8,6 @@ use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFil
 
 use crate::access_file::{self, Access};
 use crate::exit::Failure;
-use crate::output::say;
 use crate::usage::is_given;
 
 /// The credential flags. Help hides the values of their variables, because users sometimes put the
@@ -29,7 +27,7 @@ pub(crate) struct CredentialArgs {
         value_name = "FILE"
     )]
     cert: Option<PathBuf>,
-    /// The private key (PEM) of --cert. Other users must not be able to change the file.
+    /// The private key (PEM) of --cert. Other users must have no access to the file.
     #[arg(long, env = "TENURE_KEY", hide_env_values = true, allow_hyphen_values = true, value_name = "FILE")]
     key: Option<PathBuf>,
     /// A private file with the bearer token or a JWT. Without this flag, a token in TENURE_CREDENTIAL
@@ -159,10 +157,7 @@ impl CredentialArgs {
                 (read_token_file(from, &path)?, from)
             }
             Some(TokenSource::Variable(text)) => (text, CREDENTIAL),
-            Some(TokenSource::AccessFile(Access { path, file, .. })) => {
-                check_mode(ACCESS_FILE, path)?;
-                (file.token.clone(), ACCESS_FILE)
-            }
+            Some(TokenSource::AccessFile(Access { file, .. })) => (file.token.clone(), ACCESS_FILE),
             None => return Ok(None),
         };
         Bearer::parse(&text).map_err(|why| invalid(from, why))?;
@@ -215,23 +210,9 @@ fn invalid(setting: &str, why: impl std::fmt::Display) -> Failure {
     Failure::usage(format!("{setting}: {why}"))
 }
 
-/// Rejects a token file if other users can change it, and warns once if they can read it:
-/// Kubernetes and Docker mount secrets with mode 0644 or 0444.
-fn check_mode(setting: &str, path: &Path) -> Result<(), Failure> {
-    static WARNING: Once = Once::new();
-    if let Some(mode) = input::file::loose_mode(path) {
-        let fault = format!("its file (mode {mode:04o}): use chmod 600");
-        if mode & 0o022 != 0 {
-            return Err(invalid(setting, format!("other users can change {fault}")));
-        }
-        WARNING.call_once(|| say(format!("warning: {setting}: other users can read {fault}")));
-    }
-    Ok(())
-}
-
 fn read_token_file(setting: &str, path: &Path) -> Result<String, Failure> {
     let bytes = input::file::read_credential(path).map_err(|why| invalid(setting, why))?;
-    check_mode(setting, path)?;
+    input::file::check_secret(path).map_err(|why| invalid(setting, why))?;
     Ok(input::text::read(&bytes).map_err(|why| invalid(setting, why))?.to_owned())
 }
 

@@ -285,16 +285,18 @@ fn hello_of(minor: u8) -> Vec<u8> {
 }
 
 #[test]
-fn keys_with_the_mode_of_a_secret_cause_one_warning() {
-    let parent = tempfile::tempdir().unwrap();
+fn key_that_becomes_public_causes_one_warning() {
+    let parent = tempfile::tempdir_in("/tmp").unwrap();
     let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
-    for mode in [0o644, 0o444] {
-        fs::set_permissions(folder.join("node/server.key"), fs::Permissions::from_mode(mode)).unwrap();
-        let member = Server::of(&folder);
-        member.signal(Signal::SIGHUP);
-        member.logged("the certificates are unchanged", 1);
-        assert_eq!(member.log().matches(&format!("server.key has mode 0{mode:o}")).count(), 1);
+    let member = Server::of(&folder);
+    for path in [parent.path(), &folder, &folder.join("node"), &folder.join("node/server.key")] {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
+    for reloads in 1..=2 {
+        member.signal(Signal::SIGHUP);
+        member.logged("the certificates are unchanged", reloads);
+    }
+    assert_eq!(member.log().matches("every user can read the key").count(), 1);
 }
 
 mod slow {

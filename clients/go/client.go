@@ -75,7 +75,7 @@ func openClient(config Config, awaitsFile bool) (*Client, error) {
 	if awaitsFile {
 		credentials.AwaitAccessFile(timeout, config.Logger)
 	}
-	access, err := credentials.LoadAccessFile(config.Logger)
+	access, err := credentials.LoadAccessFile()
 	if err != nil {
 		return nil, &Error{Kind: ErrInvalid, cause: err}
 	}

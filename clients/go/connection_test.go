@@ -70,7 +70,7 @@ func TestCredentialsOverTLS(t *testing.T) {
 	t.Setenv("TENURE_TOKEN_FILE", file("operator/admin.token.edited"))
 	check(try(longTimeout))
 	is(t, try(tenure.Config{CAFile: file("ca/peer.crt"), RequestTimeout: time.Second}), tenure.ErrUnavailable)
-	check(os.Chmod(file("operator/admin.token.edited"), 0o644))
+	check(os.Chmod(file("operator/admin.token.edited"), 0o640))
 	check(try(longTimeout))
 	check(os.Chmod(file("operator/admin.token.edited"), 0o664))
 	is(t, try(longTimeout), tenure.ErrInvalid)

@@ -20,7 +20,7 @@ func (c Config) endpointReader(first []*url.URL, source identitySource) func() [
 		return !slices.ContainsFunc(first, func(old *url.URL) bool { return old.Scheme == endpoint.Scheme })
 	}
 	load := func() ([]*url.URL, error) {
-		access, err := c.access.ReadAgain(c.Logger)
+		access, err := c.access.ReadAgain()
 		if err != nil {
 			return nil, err // The readers of the token and the CA report this.
 		}

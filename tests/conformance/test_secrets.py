@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
 import pytest
-from rig import Relay, Starting, Tenure, attempt_tenure
+from rig import Relay, Starting, Tenure, attempt_tenure, run
 from rig.overlap import overlap
 
 from .case import Case, start_case
@@ -202,7 +202,46 @@ async def test_messages_about_permissions_show_no_path(driver: Driver, tenure: T
         file.chmod(0o666)
         await program.expect_error("TENURE_TOKEN_FILE", "chmod")
         file.chmod(0o644)
+        # The folder still protects the file.
         await program.expect_grant()
+
+
+@overlap(2)
+@pytest.mark.parametrize("variable", ["TENURE_TOKEN_FILE", "TENURE_ACCESS_FILE", "TENURE_KEY"])
+@each_program
+async def test_secret_that_every_user_can_read(
+    driver: Driver, tenure: Tenure, variable: str
+) -> None:
+    async with start_program(driver, tenure) as program:
+        if variable in PEM_VARIABLES:
+            program.write_pem()
+        file = program.write(variable)
+        file.chmod(0o644)
+        file.parent.chmod(0o755)
+        await program.expect_error(variable, "every user can read")
+
+
+@pytest.mark.namespaces(network=False)
+@each_program
+async def test_secret_of_a_container_may_be_readable(driver: Driver, tenure: Tenure) -> None:
+    """Kubernetes mounts a Secret like this."""
+    async with start_program(driver, tenure) as program:
+        token = program.write("TENURE_TOKEN_FILE")
+        token.parent.chmod(0o755)
+        volume = token.parent / "volume"
+        volume.mkdir()
+        with contextlib.ExitStack() as stack:
+            run("mount", "-t", "tmpfs", "secret", volume)
+            stack.callback(run, "umount", "--lazy", volume)
+            file = token.copy_into(volume)
+            file.chmod(0o644)
+            run("mount", "-o", "remount,ro", volume)
+            program.variables["TENURE_TOKEN_FILE"] = str(file)
+            # A sandbox of systemd is read-only too, but its machine has other users.
+            program.variables["INVOCATION_ID"] = "0123"
+            await program.expect_error("TENURE_TOKEN_FILE", "every user can read")
+            del program.variables["INVOCATION_ID"]
+            await program.expect_grant()
 
 
 @overlap(2)

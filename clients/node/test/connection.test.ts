@@ -177,7 +177,7 @@ describe("connections", { timeout: 3 * PATIENCE }, () => {
       use({ caFile: file("ca/peer.crt"), requestTimeoutMs: 1000 }),
       UnavailableError,
     );
-    await chmod(process.env.TENURE_TOKEN_FILE, 0o644);
+    await chmod(process.env.TENURE_TOKEN_FILE, 0o640);
     await use();
     await chmod(process.env.TENURE_TOKEN_FILE, 0o664);
     await assert.rejects(use(), UsageError);

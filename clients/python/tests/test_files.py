@@ -83,13 +83,11 @@ class Files(unittest.TestCase):
             with mock.patch.dict(os.environ, TENURE_TOKEN_FILE=path):
                 self.expect_error(f"TENURE_TOKEN_FILE.*{cause}", "s3cret", tenure.open)
 
-    def test_warning_says_what_others_can_do_with_a_key(self) -> None:
+    def test_key_that_others_can_change_is_refused(self) -> None:
         paths = self.saved(key=self.files["key"].read_bytes())
-        for mode, verb in ((0o644, "read"), (0o620, "change"), (0o666, "change")):
-            os.chmod(paths["key"], mode)
-            with self.assertLogs("tenure") as logs:
-                tenure.tls.context(**paths)
-            self.assertIn(f"other users can {verb} the file in the argument `key`", logs.output[0])
+        os.chmod(paths["key"], 0o620)
+        with self.assertRaisesRegex(ValueError, "can change the file in the argument `key`"):
+            tenure.tls.context(**paths)
 
     def test_credential_variable_takes_precedence(self) -> None:
         for variables, found in (

@@ -43,11 +43,10 @@ impl Options {
     /// follows its changes. If it does not exist, this call blocks for up to 5 s, because a sidecar
     /// may be about to write it.
     ///
-    /// The first bearer token in this order is used. A token or key file that other users can read
-    /// causes one warning.
+    /// The first bearer token in this order is used.
     ///
     /// # Errors
-    /// A variable or its file is invalid, other users can change a secret file, or certificates are
+    /// A variable or its file is invalid, other users have access to a secret, or certificates are
     /// set although no endpoint uses TLS. `TENURE_TOKEN` has a bearer token: it is only for the
     /// fencing token. The errors of [`Namespace::from_env`] apply too.
     pub fn from_env() -> Result<Options, EnvError> {
@@ -160,9 +159,7 @@ impl Environment<'_> {
 
     fn access_file(&self) -> Result<Option<(PathBuf, AccessFile)>, EnvError> {
         let Some(path) = self.access_path() else { return Ok(None) };
-        let unusable = |reason| invalid(ACCESS_FILE, reason);
-        let file = AccessFile::read(&path).map_err(unusable)?;
-        secret_file::check_mode(ACCESS_FILE, &path).map_err(unusable)?;
+        let file = AccessFile::read(&path).map_err(|reason| invalid(ACCESS_FILE, reason))?;
         Ok(Some((path, file)))
     }
 
@@ -220,9 +217,7 @@ impl Environment<'_> {
             return Bearer::parse(&text).map(Some).map_err(|error| invalid(CREDENTIAL, error));
         }
         let Some(path) = self.path(TOKEN_FILE)? else { return Ok(None) };
-        let unusable = |reason: String| invalid(TOKEN_FILE, reason);
-        let text = secret_file::read(&path).map_err(unusable)?;
-        secret_file::check_mode(TOKEN_FILE, &path).map_err(unusable)?;
+        let text = secret_file::read(&path).map_err(|reason| invalid(TOKEN_FILE, reason))?;
         let token = Bearer::parse(&text).map_err(|error| invalid(TOKEN_FILE, error))?;
         Ok(Some(token.follow_file_in(TOKEN_FILE, &path)))
     }

@@ -73,7 +73,7 @@ impl AccessFile {
     /// Reads a client's file.
     ///
     /// # Errors
-    /// The file is unreadable or invalid, other users can change it, or its namespace has changed.
+    /// The file is unreadable or invalid, other users have access, or its namespace has changed.
     pub fn read(path: &Path) -> Result<AccessFile, String> {
         // A pipe has no second content.
         if let Some(first) = first_content(path)
@@ -83,9 +83,7 @@ impl AccessFile {
             return Ok(first.clone());
         }
         let access = AccessFile::parse(&file::read_credential(path)?)?;
-        if let Some(mode) = file::loose_mode(path).filter(|mode| mode & 0o022 != 0) {
-            return Err(format!("other users can change it (mode {mode:04o}): use chmod 600"));
-        }
+        file::check_secret(path)?;
         FIRST.get_or_init(|| (path.to_owned(), access.clone()));
         if first_content(path).is_some_and(|first| first.namespace != access.namespace) {
             return Err("its namespace has changed, which needs a restart".to_owned());

@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-SETTINGS = re.compile(r"(TENURE_|ETCD|PATRONI|PG).*|(?i:.*_proxy)")
+SETTINGS = re.compile(r"(TENURE_|ETCD|PATRONI|PG).*|INVOCATION_ID|(?i:.*_proxy)")
 #: The variables that were removed.
 SHELL = {name: os.environ.pop(name) for name in list(os.environ) if SETTINGS.fullmatch(name)}
 #: For commands that download packages.

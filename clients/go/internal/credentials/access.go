@@ -43,17 +43,17 @@ func AwaitAccessFile(limit time.Duration, log *slog.Logger) {
 }
 
 // LoadAccessFile reads the file, if the variable names one.
-func LoadAccessFile(log *slog.Logger) (AccessFile, error) {
+func LoadAccessFile() (AccessFile, error) {
 	file := fileInVariable(accessVariable)
 	if file.Path == "" {
 		return AccessFile{}, nil
 	}
-	return readAccessFile(file, log)
+	return readAccessFile(file)
 }
 
-func readAccessFile(file File, log *slog.Logger) (a AccessFile, err error) {
+func readAccessFile(file File) (a AccessFile, err error) {
 	a.File, a.isRegular = file.locate()
-	text, err := a.readSecret(log)
+	text, err := a.readSecret()
 	if err != nil {
 		return a, err
 	}
@@ -84,11 +84,11 @@ func (a AccessFile) HasCA() bool { return a.ca != "" }
 func (a AccessFile) Field(name string) string { return fmt.Sprintf("%q of %s", name, a) }
 
 // ReadAgain returns the current content, or an error if it is invalid or has another namespace.
-func (a AccessFile) ReadAgain(log *slog.Logger) (AccessFile, error) {
+func (a AccessFile) ReadAgain() (AccessFile, error) {
 	if !a.isRegular {
 		return a, nil
 	}
-	current, err := readAccessFile(a.File, log)
+	current, err := readAccessFile(a.File)
 	if err == nil && current.Namespace != a.Namespace {
 		err = fmt.Errorf("%s has another namespace: restart the program to use it", a)
 	}
@@ -104,7 +104,7 @@ func (a AccessFile) Token(log *slog.Logger) Token {
 		return Token{first: a.token}
 	}
 	return newFileToken(a.token, a.File, log, func() (string, error) {
-		current, err := a.ReadAgain(log)
+		current, err := a.ReadAgain()
 		return current.token, err
 	})
 }

@@ -6,12 +6,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"unicode/utf8"
 )
 
@@ -57,23 +55,36 @@ func (f File) read() (string, error) {
 	return strings.TrimPrefix(string(data), "\ufeff"), nil
 }
 
-// reported has each File that a warning has named.
-var reported sync.Map
-
-// readSecret is read for a file that other users must not be able to change. If they can read it,
-// it warns once: Kubernetes and Docker mount secrets with mode 0644 or 0444.
-func (f File) readSecret(log *slog.Logger) (string, error) {
+// readSecret is read for a file to which other users must have no access.
+func (f File) readSecret() (string, error) {
 	info, err := os.Stat(f.Path)
-	if err == nil && info.Mode().IsRegular() && info.Mode()&0o037 != 0 && runtime.GOOS != "windows" {
-		mode := fmt.Sprintf("%04o", info.Mode().Perm())
-		if info.Mode()&0o022 != 0 {
-			return "", fmt.Errorf("other users can change %s (mode %s): use chmod 600", f, mode)
+	if err == nil && info.Mode().IsRegular() && runtime.GOOS != "windows" {
+		mode := info.Mode().Perm()
+		if mode&0o022 != 0 {
+			return "", fmt.Errorf("other users can change %s (mode %04o): use chmod 600", f, mode)
 		}
-		if _, isKnown := reported.LoadOrStore(f, true); !isKnown {
-			log.Warn("tenure: other users can read a secret file; use chmod 600", "setting", f.Setting, "mode", mode)
+		if mode&0o004 != 0 && isReachable(f.Path) {
+			return "", fmt.Errorf("every user can read %s (mode %04o): use chmod 600, or 640 with a group", f, mode)
 		}
 	}
 	return f.read()
+}
+
+// isReachable reports whether every user can enter the file's folders. A container has no other
+// users, and its secrets are mounted read-only. So is a sandbox of systemd, which has INVOCATION_ID.
+func isReachable(path string) bool {
+	path, _ = filepath.Abs(path)
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil || (isReadOnly(path) && os.Getenv("INVOCATION_ID") == "") {
+		return false
+	}
+	for path != "/" {
+		path = filepath.Dir(path)
+		if info, err := os.Stat(path); err != nil || info.Mode()&0o001 == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // isCompletePEM reports whether every block can be decoded. Go's loaders skip the others, and would

@@ -26,7 +26,7 @@ type Files struct {
 // returns the previous result.
 // Results with the same certificates share their session tickets.
 func (f Files) Reloader(log *slog.Logger) (func(timeout time.Duration) *tls.Config, error) {
-	first, err := f.load(log)
+	first, err := f.load()
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (f Files) Reloader(log *slog.Logger) (func(timeout time.Duration) *tls.Conf
 	)
 	current.ClientSessionCache = new(ticketCache)
 	reload := func() (*tls.Config, error) {
-		config, err := f.load(log)
+		config, err := f.load()
 		if !warned.Swap(err != nil) && err != nil {
 			log.Warn("tenure: the changed certificates are unusable; keeping the previous ones", "error", err)
 		}
@@ -57,14 +57,14 @@ func (f Files) Reloader(log *slog.Logger) (func(timeout time.Duration) *tls.Conf
 	}, nil
 }
 
-func (f Files) load(log *slog.Logger) (*tls.Config, error) {
+func (f Files) load() (*tls.Config, error) {
 	if f.CA.Path == "" && f.Access.ca == "" {
 		return nil, errors.New("an https endpoint needs the cluster's CA: set Config.CAFile or TENURE_CA")
 	}
 	if (f.Cert.Path == "") != (f.Key.Path == "") {
 		return nil, errors.New("set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither")
 	}
-	roots, err := f.loadCA(log)
+	roots, err := f.loadCA()
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (f Files) load(log *slog.Logger) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := f.Key.readSecret(log)
+	key, err := f.Key.readSecret()
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +89,9 @@ func (f Files) load(log *slog.Logger) (*tls.Config, error) {
 	return config, nil
 }
 
-func (f Files) loadCA(log *slog.Logger) (*x509.CertPool, error) {
+func (f Files) loadCA() (*x509.CertPool, error) {
 	if f.CA.Path == "" {
-		current, err := f.Access.ReadAgain(log)
+		current, err := f.Access.ReadAgain()
 		if err != nil {
 			return nil, err
 		}

@@ -54,7 +54,7 @@ func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 
 func followFile(file File, log *slog.Logger) (Token, error) {
 	file, isRegular := file.locate()
-	read := func() (string, error) { return readToken(file, log) }
+	read := func() (string, error) { return readToken(file) }
 	first, err := read()
 	if !isRegular {
 		return Token{first: first}, err
@@ -129,8 +129,8 @@ func HasToken(text string) bool {
 	return strings.Contains(text, tokenPrefix) || strings.Contains(text, jwtPrefix)
 }
 
-func readToken(file File, log *slog.Logger) (string, error) {
-	text, err := file.readSecret(log)
+func readToken(file File) (string, error) {
+	text, err := file.readSecret()
 	if err != nil {
 		return "", err
 	}

@@ -5,6 +5,7 @@ import { type SecureContext, createSecureContext } from "node:tls";
 import { messageOf } from "../runtime/thrown.js";
 import { warn, warnOnce } from "../runtime/warnings.js";
 import { type FileCopy, type FileSetting, isRegular, readLater, readNow } from "./files.js";
+import { checkMode } from "./permissions.js";
 import { Refreshed } from "./refreshed.js";
 
 /** One word of visible ASCII, which is safe in a header. Unlike `\s`, this excludes U+FEFF. */
@@ -202,16 +203,4 @@ export function secretText(file: FileCopy): string {
   } catch {
     throw new Error(`the file in ${file.setting} is not UTF-8; save it as UTF-8`);
   }
-}
-
-/**
- * Rejects a file that other users can change. If they can only read it, warns once: Kubernetes and
- * Docker mount secrets with mode 0644 or 0444.
- */
-function checkMode(file: FileCopy): void {
-  const { setting, mode } = file;
-  if (!isRegular(file) || !(mode & 0o037) || process.platform === "win32") return;
-  const fault = `the file in ${setting} (mode 0${(mode & 0o777).toString(8)}): use chmod 600`;
-  if (mode & 0o022) throw new Error(`other users can change ${fault}`);
-  warnOnce("TENURE_READABLE_SECRET", `other users can read ${fault}`);
 }

@@ -9,8 +9,6 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from .mistakes import warn_once
-
 
 @dataclass(frozen=True, repr=False)
 class File:
@@ -34,21 +32,18 @@ class File:
             return 0o600 if sys.platform == "win32" else mode
         raise self._unreadable(cause)
 
-    # Not an error, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
-    def warn_if_exposed(self) -> None:
-        """Warns once if other users have access to the file."""
+    def check_secret(self) -> None:
+        """Checks that other users can neither change nor read the file."""
         mode = self.permissions()
-        if mode & 0o037:
-            verb = "change" if mode & 0o022 else "read"
-            warn_once(
-                f"other users can {verb} the file in {self.setting} (mode {mode:04o}): use chmod 600"
-            )
+        fault = f"the file in {self.setting} (mode {mode:04o}): use chmod 600"
+        if mode & 0o022:
+            raise ValueError(f"other users can change {fault}")
+        if mode & 0o004 and _is_reachable(Path(self.path).resolve()):
+            raise ValueError(f"every user can read {fault}, or 640 with a group")
 
     def read_secret(self) -> str:
-        """The text of a file that other users must not be able to change."""
-        if self.permissions() & 0o022:
-            raise ValueError(f"other users can change the file in {self.setting}: use chmod 600")
-        self.warn_if_exposed()
+        """The text of a file to which other users must have no access."""
+        self.check_secret()
         try:
             return Path(self.path).read_text("utf-8-sig")
         except OSError as error:
@@ -59,3 +54,17 @@ class File:
 
     def _unreadable(self, cause: str | None) -> ValueError:
         return ValueError(f"{self.setting} must be a file's path, but cannot be read: {cause}")
+
+
+def _is_reachable(path: Path) -> bool:
+    """Whether every user can enter the file's folders.
+
+    A container has no other users, and its secrets are mounted read-only. So is a sandbox of
+    systemd, which has INVOCATION_ID.
+    """
+    try:
+        if os.statvfs(path).f_flag & os.ST_RDONLY and "INVOCATION_ID" not in os.environ:
+            return False
+        return all(folder.stat().st_mode & 0o001 for folder in path.parents)
+    except OSError:
+        return False  # The file is being replaced, and the error would quote its path.

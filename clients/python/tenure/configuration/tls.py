@@ -154,7 +154,7 @@ def _load_ca(tls: ssl.SSLContext, ca: File | AccessFile) -> None:
 def _load_certificate(tls: ssl.SSLContext, cert: File, key: File) -> None:
     # The error of `ssl` does not say which file is missing.
     cert.permissions()
-    key.warn_if_exposed()
+    key.check_secret()
 
     # Without it, OpenSSL asks for a password on the terminal.
     def refuse_password() -> str:

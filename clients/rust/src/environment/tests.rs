@@ -60,15 +60,6 @@ fn credential_precedes_token_file() {
 }
 
 #[test]
-fn token_file_may_have_the_mode_of_a_mounted_secret() {
-    let folder = TempDir::new().unwrap();
-    for mode in [0o644, 0o444] {
-        let file = write(&folder, "token", "tenure-token-1", mode);
-        assert!(options(&[(TOKEN_FILE, &file)]).unwrap().token.is_some(), "{mode:o}");
-    }
-}
-
-#[test]
 fn fencing_token_and_empty_credential_are_ignored() {
     assert_eq!(options(&[(CREDENTIAL, ""), (TOKEN, "41")]).unwrap().token, None);
 }
@@ -85,7 +76,7 @@ fn certificates_are_loaded_for_https() {
         options(&[HTTPS, (CA, &cert), (CERT, &cert), (KEY, &key)])
     };
     assert!(with_key(0o600).unwrap().tls.is_some());
-    assert!(with_key(0o644).unwrap().tls.is_some());
+    assert!(with_key(0o640).unwrap().tls.is_some());
     assert_eq!(with_key(0o664).unwrap_err().variable(), KEY);
 }
 

@@ -8,7 +8,6 @@ use input::pem;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{TlsError, TlsFiles};
-use crate::secret_file;
 
 /// The inode, modification time and size of each file. `None` for a missing file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +38,6 @@ pub(super) fn certificates(
 pub(super) fn private_key(setting: &'static str, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
     let wrong = |why| TlsError { setting, why };
     let bytes = input::file::read_credential(path).map_err(wrong)?;
-    secret_file::check_mode(setting, path).map_err(wrong)?;
+    input::file::check_secret(path).map_err(wrong)?;
     pem::private_key(&bytes).map_err(|fault| wrong(fault.to_string()))
 }

@@ -3,13 +3,9 @@
 //! They apply only when a server starts. Other commands read a configuration without the flags that
 //! its server will get.
 
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
-
-use nix::sys::statvfs::{FsFlags, statvfs};
+use input::file::is_public;
 
 use super::{Config, ConfigError};
-use crate::os::systemd;
 
 impl Config {
     /// Whether a flag has accepted that ports authenticate no caller.
@@ -38,16 +34,4 @@ impl Config {
         }
         Ok(())
     }
-}
-
-/// Whether every user can read the file. Kubernetes and Docker mount a container's secrets read-only
-/// and with such a mode, and a container has no other users. systemd's sandbox is read-only too.
-fn is_public(path: &Path) -> bool {
-    let Ok(path) = path.canonicalize() else { return false };
-    let has_bit = |path: &Path, bit: u32| path.metadata().is_ok_and(|found| found.mode() & bit != 0);
-    let is_read_only = statvfs(&path).is_ok_and(|found| found.flags().contains(FsFlags::ST_RDONLY));
-    let is_container_secret = is_read_only && !systemd::is_supervised();
-    !is_container_secret
-        && has_bit(&path, 0o004)
-        && path.ancestors().skip(1).all(|folder| has_bit(folder, 0o001))
 }

@@ -142,7 +142,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 }
 
 /// The permission bits of a file, if it exists.
-pub(super) fn mode_of(path: &Path) -> Option<u32> {
+fn mode_of(path: &Path) -> Option<u32> {
     Some(path.metadata().ok()?.permissions().mode() & 0o777)
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::{Mutex, Once, PoisonError};
 
-use super::files::{PemFiles, mode_of};
+use super::files::PemFiles;
 use super::{Expiry, Leaf, TlsError, TlsFiles};
 use crate::os::clock::wall_seconds;
 
@@ -69,28 +69,22 @@ impl<T: Clone> ReloadingCert<T> {
     ) -> Result<ReloadingCert<T>, TlsError> {
         let texts = PemFiles::read(port, &files)?;
         let config = build(&files, &texts)?;
-        let cert = ReloadingCert {
+        Ok(ReloadingCert {
             port,
             files,
             build: Box::new(build),
             state: Mutex::new(State::new(texts, config)),
             mode_warning: Once::new(),
-        };
-        cert.warn_of_readable_key();
-        Ok(cert)
+        })
     }
 
-    /// Warns once if every user can read the key. That is no error, because it is the default mode
-    /// of a Secret in Kubernetes and Docker.
-    fn warn_of_readable_key(&self) {
-        if let Some(mode) = mode_of(&self.files.key).filter(|mode| mode & 0o004 != 0) {
+    /// Warns once if every user can read the key. A member refuses to start with such a key. A running
+    /// member takes it, because its certificate would otherwise expire.
+    fn warn_of_public_key(&self) {
+        if input::file::is_public(&self.files.key) {
             let path = self.files.key.display();
             self.mode_warning.call_once(|| {
-                tracing::warn!(
-                    port = self.port,
-                    "the key {path} has mode {mode:04o}, so other users can read it: use chmod 600, or \
-                     defaultMode 0440 for a Kubernetes Secret"
-                );
+                tracing::warn!(port = self.port, "every user can read the key {path}: use chmod 600");
             });
         }
     }
@@ -107,7 +101,7 @@ impl<T: Clone> ReloadingCert<T> {
 
     /// Reads the files again.
     pub(crate) fn reload(&self) -> ReloadOutcome {
-        let read = PemFiles::read(self.port, &self.files).inspect(|_| self.warn_of_readable_key());
+        let read = PemFiles::read(self.port, &self.files).inspect(|_| self.warn_of_public_key());
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let config = match read {
             Ok(texts) if texts == state.texts => {

@@ -47,9 +47,9 @@ final class Environment {
   /** Returns the file that an option names, or else its variable. */
   @Nullable SettingFile file(@Nullable String given, String option, String variable) {
     if (given != null) {
-      return new SettingFile(option, given, this::warn);
+      return new SettingFile(option, given);
     }
-    return get(variable).isEmpty() ? null : new SettingFile(variable, get(variable), this::warn);
+    return get(variable).isEmpty() ? null : new SettingFile(variable, get(variable));
   }
 
   @Nullable String holder(@Nullable String given) {

@@ -14,7 +14,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.util.Set;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,15 +25,13 @@ public final class SettingFile {
 
   private final String setting;
   private final Path file;
-  private final Consumer<String> warn;
 
   /** The content of a pipe, which can be read only once. Null for a regular file. */
   private final @Nullable String piped;
 
-  SettingFile(String setting, String path, Consumer<String> warn) {
+  SettingFile(String setting, String path) {
     this.setting = setting;
     this.file = parsePath(setting, path);
-    this.warn = warn;
     this.piped = Files.isRegularFile(file) ? null : read();
   }
 
@@ -75,18 +72,36 @@ public final class SettingFile {
     }
   }
 
-  /** Like {@link #read}, for a file that other users must not be able to change. */
+  /** Like {@link #read}, for a file to which other users must have no access. */
   String readSecret() {
     Set<PosixFilePermission> mode = isPipe() ? Set.of() : permissions();
     if (mode.contains(PosixFilePermission.GROUP_WRITE)
         || mode.contains(PosixFilePermission.OTHERS_WRITE)) {
       throw new IllegalArgumentException("other users can change " + this + ": use chmod 600");
     }
-    // This is no error, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
-    if (mode.contains(PosixFilePermission.OTHERS_READ)) {
-      warn.accept("other users can read " + this + ": use chmod 600");
+    if (mode.contains(PosixFilePermission.OTHERS_READ) && isReachable()) {
+      throw new IllegalArgumentException(
+          "every user can read " + this + ": use chmod 600, or 640 with a group");
     }
     return read();
+  }
+
+  /**
+   * Whether every user can enter the file's folders. A container has no other users, and its
+   * secrets are mounted read-only. So is a sandbox of systemd, which has INVOCATION_ID.
+   */
+  private boolean isReachable() {
+    try {
+      Path real = file.toRealPath();
+      for (Path folder = real.getParent(); folder != null; folder = folder.getParent()) {
+        if (!Files.getPosixFilePermissions(folder).contains(PosixFilePermission.OTHERS_EXECUTE)) {
+          return false;
+        }
+      }
+      return !Files.getFileStore(real).isReadOnly() || System.getenv("INVOCATION_ID") != null;
+    } catch (IOException e) {
+      throw unreadable(setting, causeOf(e));
+    }
   }
 
   private Set<PosixFilePermission> permissions() {

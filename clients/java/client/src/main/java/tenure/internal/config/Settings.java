@@ -62,7 +62,7 @@ public final class Settings {
     String setting = given == null ? variable : "the option accessFile";
     String path = given == null ? environment.get(variable) : given;
     AccessFile.await(setting, path, options.accessFileWaitMs, environment::warn);
-    return AccessFile.read(new SettingFile(setting, path, environment::warn));
+    return AccessFile.read(new SettingFile(setting, path));
   }
 
   /** Returns {@code HOST:PID:RANDOM}, which tells an operator where a holder runs. May block. */
