@@ -7,6 +7,7 @@ use api::wire;
 
 use crate::Grant;
 use crate::clock::millis;
+use crate::namespace::Namespace;
 use crate::validity::Validity;
 
 /// The arguments of a claim. The server validates them.
@@ -67,6 +68,18 @@ pub struct Acquire {
     pub value: Option<String>,
     /// How long to wait in the queue, up to a day. `None` waits indefinitely.
     pub timeout: Option<Duration>,
+}
+
+impl Namespace {
+    /// Like [`Claim::new`], in this namespace.
+    pub fn claim(&self, name: impl Into<String>, holder: impl Into<String>) -> Claim {
+        Claim { namespace: self.0.clone(), ..Claim::new(name, holder) }
+    }
+
+    /// Like [`Acquire::new`], in this namespace.
+    pub fn acquire(&self, name: impl Into<String>, holder: impl Into<String>) -> Acquire {
+        Acquire { namespace: self.0.clone(), ..Acquire::new(name, holder) }
+    }
 }
 
 impl Acquire {

@@ -6,10 +6,11 @@
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use api::wire::{Code, Problem};
+use api::calls::Call;
+use api::wire::{Code, Problem, Step};
 
 use crate::machine::steps::Request;
-use crate::{Endpoint, Error, namespace};
+use crate::{Endpoint, Error, Namespace, namespace};
 
 /// The loopback ports of this process's test servers. A shared server counts as port 0: a session from
 /// the environment would miss the test's namespace.
@@ -37,11 +38,15 @@ pub(crate) fn check(endpoints: &[Endpoint]) -> Result<(), Error> {
     Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("TENURE_ENDPOINTS")))
 }
 
-/// On a shared server, refuses to take a lease in the environment's namespace, where parallel tests
-/// would collide.
+/// Refuses to take a lease in the environment's namespace if that is invalid, or if the server is
+/// shared, where parallel tests would collide.
 pub(crate) fn check_namespace(endpoints: &[Endpoint], request: &Request) -> Result<(), Error> {
+    // A new request has the empty namespace if the environment has a mistake.
+    if is_taken_in(request, "") {
+        Namespace::current().map_err(|error| error.refusal())?;
+    }
     let is_shared = endpoints.iter().any(|endpoint| endpoint.source.test.is_some());
-    if !is_shared || !namespace::is_taken_in(request, &namespace::of_new_request()) {
+    if !is_shared || !is_taken_in(request, &namespace::of_new_request()) {
         return Ok(());
     }
     let message = "other tests share the default namespace of this server. Nothing was done; build the \
@@ -55,4 +60,17 @@ fn is_outside_the_test(endpoint: &Endpoint) -> bool {
     let ports = test_ports();
     let is_test_server = is_local && ports.contains(&endpoint.port());
     endpoint.source.is_environment && !ports.is_empty() && !is_test_server
+}
+
+/// Whether the request takes a lease in this namespace.
+fn is_taken_in(request: &Request, namespace: &str) -> bool {
+    match request {
+        Request::Call(Call::Claim(claim)) => claim.namespace == namespace,
+        Request::Call(Call::Acquire(acquire)) => acquire.namespace == namespace,
+        Request::Call(Call::ClaimAll(claim)) | Request::HoldAll { claim, .. } => claim.namespace == namespace,
+        Request::Call(Call::Bulk(steps)) => {
+            steps.iter().any(|step| matches!(step, Step::Claim(claim) if claim.namespace == namespace))
+        }
+        _ => false,
+    }
 }

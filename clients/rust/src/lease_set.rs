@@ -10,6 +10,7 @@ use futures_util::future::{join_all, select_all};
 use crate::clock::millis;
 use crate::machine::normalized;
 use crate::machine::steps::{Request, Response};
+use crate::namespace::Namespace;
 use crate::session::unexpected;
 use crate::{Error, Guard, LeaseSetError, Loss, LossReason, Session};
 
@@ -19,6 +20,17 @@ use crate::{Error, Guard, LeaseSetError, Loss, LossReason, Session};
 pub struct LeaseSet {
     claim: wire::ClaimAll,
     timeout: Option<Duration>,
+}
+
+impl Namespace {
+    /// Like [`LeaseSet::new`], in this namespace.
+    pub fn lease_set(
+        &self,
+        names: impl IntoIterator<Item: Into<String>>,
+        holder: impl Into<String>,
+    ) -> LeaseSet {
+        LeaseSet::new(names, holder).namespace(&self.0)
+    }
 }
 
 impl LeaseSet {

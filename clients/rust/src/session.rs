@@ -20,7 +20,7 @@ use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
     Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, Options, Step, StepOutput,
-    Unavailable, Unknown, isolation, namespace, public_instance,
+    Unavailable, Unknown, isolation, public_instance,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -351,7 +351,6 @@ impl Session {
     ) -> Result<Response, Error> {
         let origin = &self.shared.mailbox.origin;
         self.check_usable()?;
-        namespace::check(&ask)?;
         isolation::check_namespace(&self.shared.implicit_endpoints, &ask)?;
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();

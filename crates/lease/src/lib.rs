@@ -66,6 +66,7 @@ mod outcome;
 mod overtaken;
 mod pause;
 mod pool;
+mod pool_index;
 mod reclaim;
 mod record;
 mod recover;

@@ -10,7 +10,7 @@ use crate::ended_claims::EndedClaims;
 use crate::error::broken;
 use crate::history::{History, Item};
 use crate::names::Names;
-use crate::pool::Pools;
+use crate::pool_index::Pools;
 use crate::record::{Lease, NamespaceId, Slot};
 use crate::{End, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings, Ttl};
 

@@ -4,10 +4,9 @@
 //! size, because callers that divide their keys by different sizes would work on the same key. Its
 //! plain name cannot be held meanwhile. A slot that was claimed by its name fits any size.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Included;
 
-use crate::record::{Lease, Slot};
+use crate::record::Lease;
 use crate::{
     Claim, GrantOptions, GrantView, Holder, Key, Name, POOL_SLOTS_MAX, Refusal, Table, Time, planted,
 };
@@ -36,22 +35,6 @@ pub fn slot_number(digits: &str) -> Option<u32> {
     digits.parse().ok().filter(|slot| is_canonical && *slot < POOL_SLOTS_MAX)
 }
 
-/// For each pool of a namespace, the records that give it a size.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Pools(BTreeMap<String, BTreeSet<Slot>>);
-
-impl Pools {
-    /// Adds or removes the record.
-    pub(crate) fn update(&mut self, slot: Slot, lease: &Lease) {
-        let (pool, _) = lease.name().rsplit_once('/').unwrap_or_default();
-        if lease.pool_size().is_some() {
-            self.0.entry(pool.to_owned()).or_default().insert(slot);
-        } else if self.0.get_mut(pool).is_some_and(|slots| slots.remove(&slot) && slots.is_empty()) {
-            self.0.remove(pool);
-        }
-    }
-}
-
 impl Table {
     /// The size of the pool `key`, if it is in use.
     pub fn pool_size(&self, key: &Key) -> Option<u32> {
@@ -61,7 +44,7 @@ impl Table {
     /// Overdue grants do not count, so the result does not depend on the sweep.
     fn pool_size_at(&self, now: Time, key: &Key) -> Option<u32> {
         planted!(PoolHasTwoSizes => return None);
-        let slots = self.spaces.find(&key.namespace)?.pools.0.get(key.name.as_str())?;
+        let slots = self.spaces.find(&key.namespace)?.pools.slots(key.name.as_str())?;
         slots.iter().find_map(|slot| self.settled(*slot, now)?.pool_size())
     }
 
