@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use api::calls::{Call, Reply};
 use api::rules::CLAIM_NAMES_MAX;
+use api::wire::Code;
 use clap::Args;
-use tenure_client::{Session, normalized};
+use tenure_client::{Error, Session, normalized};
 
 use crate::connect::{ClusterArgs, holder_default};
 use crate::exit::{Failure, quoted};
@@ -67,6 +69,28 @@ impl ClaimArgs {
             manual: true,
         }
     }
+}
+
+/// Sends a claim or an acquire that is `manual`.
+///
+/// During a rolling upgrade, a member below version 14 refuses that field, and does nothing. Its
+/// cluster lets anybody release a grant, so the call is repeated without the field.
+pub(crate) async fn send_manual(
+    session: &Session,
+    mut call: Call,
+    deadline: Duration,
+) -> Result<Reply, Error> {
+    let result = session.execute(call.clone(), deadline).await;
+    if !matches!(&result, Err(Error::Refused(problem)) if problem.code == Code::BadRequest) {
+        return result;
+    }
+    match &mut call {
+        Call::Claim(claim) => claim.manual = false,
+        Call::ClaimAll(claim) => claim.manual = false,
+        Call::Acquire(acquire) => acquire.manual = false,
+        _ => return result,
+    }
+    session.execute(call, deadline).await
 }
 
 /// Rejects a list that is too long or has duplicates. Names are compared after Unicode

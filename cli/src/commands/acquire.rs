@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use tenure_client::Session;
 
 use super::lease_commands::{millis, print_grant, send_claim};
-use crate::claim_args::ClaimArgs;
+use crate::claim_args::{ClaimArgs, send_manual};
 use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::JsonFlag;
@@ -86,7 +86,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         Some(timeout) => timeout + SLACK,
         None => NO_TIMEOUT,
     };
-    let call = session.execute(Call::Acquire(acquire), deadline);
+    let call = send_manual(&session, Call::Acquire(acquire), deadline);
     let watched = [lease_to_read(&args.name, args.slots)];
     let text = |lease: &wire::Lease| match args.slots {
         Some(_) => describe_queue(lease, args.slots),
@@ -137,7 +137,7 @@ async fn confirm(
             ..wire::Extend::default()
         })
     };
-    Ok(match session.execute(call, args.cluster.patience).await? {
+    Ok(match send_manual(session, call, args.cluster.patience).await? {
         Reply::Granted(confirmed) => Reply::Granted(wire::Grant { slot: grant.slot, ..confirmed }),
         reply => reply,
     })

@@ -6,7 +6,7 @@ use api::calls::{Call, Reply};
 use api::wire::{ClaimAll, Extend as ExtendCall, Grant, Release as ReleaseCall};
 use clap::Args;
 
-use crate::claim_args::{ClaimArgs, check_names};
+use crate::claim_args::{ClaimArgs, check_names, send_manual};
 use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
@@ -134,7 +134,7 @@ pub(crate) async fn send_claim(
             manual,
         })
     };
-    let failure = match session.execute(call, cluster.patience).await {
+    let failure = match send_manual(&session, call, cluster.patience).await {
         Ok(Reply::Blocked(blocked)) => Failure { lease: Some(blocked.name), ..blocked.problem.into() },
         Ok(reply) => return Ok(reply),
         Err(error) => unknown_outcome::with_remedy(error, cluster, names, &identity),

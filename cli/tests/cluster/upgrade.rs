@@ -119,14 +119,15 @@ fn assert_late_rollback_is_harmless(old: &str) {
         assert_eq!(exit_code(binary(), &line), Some(0), "{line}");
     };
     let server = start();
-    succeeds(&server, "claim a --ttl 1h");
+    let token = server.done(&["claim", "a", "--ttl=1h", "--patience=60s"]);
+    let token = token.split('\t').next().unwrap();
     succeeds(&server, "backup file");
     drop(server);
 
     assert_eq!(exit_code(old, "serve --dev --data data --listen 127.0.0.1:0 --until-stdin-ends"), Some(1));
     assert_eq!(exit_code(old, "restore file --data restored"), Some(1));
     assert!(!folder.path().join("restored").exists());
-    succeeds(&start(), "check a 1");
+    succeeds(&start(), &format!("check a {token}"));
 }
 
 fn acquire(name: &str) -> Acquire {
