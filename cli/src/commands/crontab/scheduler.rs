@@ -14,7 +14,7 @@ use server::shell_quoted;
 use tenure_client::{Error, Session};
 use tokio::sync::watch;
 use tokio::task::{JoinSet, LocalSet, spawn_local};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::args::Crontab;
 use super::line::Line;
@@ -27,6 +27,8 @@ use crate::output::say;
 
 /// The file is read this often. A change counts once two reads agree, so that a copy can finish.
 const READ_EVERY: Duration = Duration::from_secs(1);
+/// How long an exit waits for the report of a reload.
+const LAST_REPORT_MAX: Duration = Duration::from_secs(5);
 /// The pause between two attempts to connect.
 const CONNECT_PAUSE: Duration = Duration::from_millis(500);
 /// The pause before a refused plan or file is tried again. Its token or folder may be repaired by then.
@@ -57,7 +59,7 @@ pub(super) fn run(args: &Crontab, mut bytes: Vec<u8>, lines: Vec<Line>) -> Resul
             _ = signals.interruption() => return Ok(Exit::Done),
         };
         let reloads = Reloads::new(scheduler.session.clone(), args.cluster.clone(), &first_line);
-        spawn_local(reloads.follow(scheduler.refusal.subscribe()));
+        let reports = spawn_local(reloads.follow(scheduler.refusal.subscribe()));
         let (signal, result) = tokio::select! {
             failure = scheduler.follow_file(bytes) => (Signal::SIGTERM, Err(failure)),
             received = signals.interruption() => (received.signal, Ok(Exit::Done)),
@@ -65,10 +67,14 @@ pub(super) fn run(args: &Crontab, mut bytes: Vec<u8>, lines: Vec<Line>) -> Resul
         scheduler.signal.send_replace(Some(signal));
         loop {
             tokio::select! {
-                task = scheduler.tasks.join_next() => if task.is_none() { return result },
+                task = scheduler.tasks.join_next() => if task.is_none() { break },
                 received = signals.interruption() => drop(scheduler.signal.send_replace(Some(received.signal))),
             }
         }
+        // A report that is under way must release its leases, or the next process would wait for them.
+        drop(scheduler.refusal);
+        drop(timeout(LAST_REPORT_MAX, reports).await);
+        result
     })
 }
 
