@@ -18,24 +18,26 @@ pub async fn check_durability(url: &Url) -> Result<(), Error> {
     if url.is_lossless() {
         return Ok(());
     }
-    let faults = within(SETUP_TIME_MAX, async { faults(&connect(url).await?).await }).await?;
+    let faults = within(SETUP_TIME_MAX, async { faults(&connect(url).await?, url).await }).await?;
     if faults.is_empty() {
         return Ok(());
     }
     let cause = format!("PostgreSQL could lose grants unnoticed: {}", faults.join("; "));
-    let remedy =
-        "or, if it keeps every commit by other means, also in a failover, add lossless=true to the URL";
+    let remedy = "or add lossless=storage to the URL if its storage makes those settings needless, or \
+                  lossless=true if it keeps every commit by other means, also in a failover";
     Err(Error::new(ErrorKind::Configuration, cause).with_remedy(remedy))
 }
 
 /// Each fault, with its remedy.
-async fn faults(connection: &Connection) -> Result<Vec<String>, Error> {
+async fn faults(connection: &Connection, url: &Url) -> Result<Vec<String>, Error> {
     let query = "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'
         ORDER BY name";
     let mut faults = Vec::new();
-    for row in connection.query_typed(query, &[]).await? {
-        let name: &str = row.try_get(0)?;
-        faults.push(format!("it has {name} = off, so set {name} = on"));
+    if !url.has_lossless_storage() {
+        for row in connection.query_typed(query, &[]).await? {
+            let name: &str = row.try_get(0)?;
+            faults.push(format!("it has {name} = off, so set {name} = on"));
+        }
     }
     for (probe, functions) in [
         (probe::TIMELINE, "pg_walfile_name(pg_current_wal_lsn())"),

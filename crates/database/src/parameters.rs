@@ -70,7 +70,7 @@ const PARAMETERS: [(&str, Option<&str>, Format); 52] = [
     ("port", Some("PGPORT"), Format::Ports),
     ("dbname", Some("PGDATABASE"), Format::Text),
     ("schema", None, Format::Identifier),
-    ("lossless", None, Format::Choice(&["true", "false"])),
+    ("lossless", None, Format::Choice(&["true", "storage", "false"])),
     ("user", Some("PGUSER"), Format::Text),
     ("password", Some("PGPASSWORD"), Format::Text),
     ("passfile", Some("PGPASSFILE"), Format::Text),

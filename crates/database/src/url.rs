@@ -69,6 +69,11 @@ impl Url {
         self.parameters.get("lossless") == Some("true")
     }
 
+    /// Whether it declares that the storage keeps every commit in a crash, whatever the settings are.
+    pub(crate) fn has_lossless_storage(&self) -> bool {
+        self.parameters.get("lossless") == Some("storage")
+    }
+
     /// The same URL with another schema.
     ///
     /// # Errors

@@ -38,6 +38,7 @@ async fn function_that_raises_an_error_is_left_out_and_reported() {
 
     let refusal = check_durability(&url(server.url())).await.unwrap_err().to_string();
     assert!(refusal.contains("0A000") && refusal.contains("55000"), "{refusal}");
+    assert!(check_durability(&url(server.url() + "?lossless=storage")).await.is_err());
     assert_eq!(check_durability(&url(server.url() + "?lossless=true")).await, Ok(()));
 }
 
@@ -75,6 +76,8 @@ async fn each_unsafe_setting_is_refused_unless_the_database_is_declared_lossless
         let server = server_with(setting, "");
         let refusal = check_durability(&url(server.url())).await.unwrap_err().to_string();
         assert!(refusal.contains(setting) && refusal.contains("lossless=true"), "{refusal}");
+        let storage = url(server.url() + "?lossless=storage");
+        assert_eq!((check_durability(&storage).await, storage.is_lossless()), (Ok(()), false));
         assert_eq!(check_durability(&url(server.url() + "?lossless=true")).await, Ok(()));
     }
 }
