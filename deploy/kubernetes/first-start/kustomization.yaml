@@ -1,5 +1,5 @@
 # Lets the members bootstrap the cluster on empty volumes. Apply ../cluster as soon as they are
-# ready. If this flag stayed and all volumes were lost, the cluster would grant held leases again.
+# ready: a member that has run refuses this flag, so no pod can restart until then.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -87,6 +87,14 @@ def test_key_that_every_user_can_read_is_refused(stack: contextlib.ExitStack) ->
     for path in (folder, folder / "tenure", folder / "tenure/node"):
         path.chmod(0o755)
     assert "tls.key" in refusal(stack, folder, *SERVE, *flags)
+    assert "tls.key" in refusal(stack, folder, "config", "check", "tenure/tenure.toml")
+
+
+def test_refused_first_start_leaves_no_schema(stack: contextlib.ExitStack) -> None:
+    database = Postgres(stack, flags=["--fsync=off"])
+    flags = (OPEN, "--first-start", f"--store={database.url}")
+    assert "fsync = off" in refusal(stack, new_folder(stack), *SERVE, *flags)
+    assert not database.query("SELECT to_regnamespace('tenure')")
 
 
 @pytest.mark.namespaces

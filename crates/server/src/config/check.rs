@@ -22,6 +22,17 @@ pub fn check_file_with_warnings(path: &Path) -> (Vec<Mistake>, Vec<String>) {
     let flags = Flags { config: Some(path.to_owned()), ..Flags::default() };
     raws.add_all(&flags, &|_| None);
     let config = Config::checked(&raws, &flags);
+    let mut warnings = crate::bindings::warnings(&config.bindings);
+    match config.check_exposure() {
+        Ok(()) => {}
+        // A flag or a variable can still permit the start.
+        Err(ConfigError::NoAuthentication) => warnings.push(
+            "the file sets no authentication, so a member starts only with --dev, an --insecure-… flag or \
+             TENURE_AUTH_FIRST_TOKEN"
+                .to_owned(),
+        ),
+        Err(error) => raws.mistake(None, error),
+    }
     if let Some(files) = config.tls {
         note(&raws, CLIENT_TLS, tls::client_port(files).err());
     }
@@ -35,7 +46,7 @@ pub fn check_file_with_warnings(path: &Path) -> (Vec<Mistake>, Vec<String>) {
     }
     let mut mistakes = raws.into_mistakes();
     mistakes.sort_by_key(|mistake| mistake.at.as_ref().map_or(Some(usize::MAX), |origin| origin.line()));
-    (mistakes, crate::bindings::warnings(&config.bindings))
+    (mistakes, warnings)
 }
 
 /// Records an error in a port's TLS files, at the setting that names the file.

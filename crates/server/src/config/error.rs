@@ -231,7 +231,7 @@ impl ConfigError {
             ConfigError::PublicKeyFile { setting } => write!(
                 f,
                 "not started, because every user of this machine can read the file of {setting}: use \
-                 chmod 600, and consider a new key"
+                 chmod o-r, and consider a new key"
             ),
             ConfigError::PasswordInFlag { flag, variable } => write!(
                 f,

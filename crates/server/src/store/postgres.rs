@@ -49,9 +49,10 @@ async fn start(
     if config.sidecar().is_some() {
         database::check_free_connections(url).await.map_err(DatabaseError::from)?;
     }
+    // This comes first, so that a refused first start can be repeated.
+    database::check_durability(url).await.map_err(DatabaseError::from)?;
     let database = open_schema(config, url).await?;
     opened.get_or_init(|| database.clone());
-    database::check_durability(url).await.map_err(DatabaseError::from)?;
     let identity = PeerIdentity { cluster: database.cluster(), member: rand::random_range(1..ID_LIMIT) };
     let (configs, fingerprint) = tls::self_signed(identity.cluster, identity.member)
         .map_err(|error| ServeError::System { what: "creating the peer certificate", error })?;

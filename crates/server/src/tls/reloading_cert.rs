@@ -84,7 +84,7 @@ impl<T: Clone> ReloadingCert<T> {
         if input::file::is_public(&self.files.key) {
             let path = self.files.key.display();
             self.mode_warning.call_once(|| {
-                tracing::warn!(port = self.port, "every user can read the key {path}: use chmod 600");
+                tracing::warn!(port = self.port, "every user can read the key {path}: use chmod o-r");
             });
         }
     }
