@@ -142,6 +142,13 @@ pub(crate) fn serve(args: &Serve) -> Result<Exit, Failure> {
 
 fn sidecar(args: &Serve) -> Result<Option<Sidecar>, Failure> {
     let Some((app, access_file)) = args.app.clone().zip(args.access_file.clone()) else { return Ok(None) };
+    let mut names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    if let Some(name) = names.find(|name| input::variables::is_misspelt_namespace(name)) {
+        return Err(Failure::usage(format!(
+            "{} is no variable of Tenure, and may be a misspelt TENURE_NAMESPACE: correct it, or unset it",
+            crate::exit::escaped(&name)
+        )));
+    }
     let namespace = match (&args.namespace, std::env::var_os("TENURE_NAMESPACE")) {
         (Some(flag), _) => flag.clone(),
         (None, Some(variable)) => {

@@ -313,6 +313,22 @@ def test_login_ends_and_needs_the_right_to_write(stack: contextlib.ExitStack) ->
     assert json.loads(whoami(token))["principal"] == "tenure"
 
 
+def test_application_gets_no_lease_in_the_wrong_place(stack: contextlib.ExitStack) -> None:
+    site = Site(stack)
+    machine = Machine(site)
+    machine.shell(0, 0)(CREATE)
+    misspelt = f"TENURE_NS=prod timeout 20 tenure serve --app billing --access-file {ACCESS_FILE}"
+    assert "TENURE_NAMESPACE" in error(machine.operator, misspelt)
+
+    machine.start()
+    machine.sidecar.stop()
+    development = Process(stack, site.folder / "development.log")
+    words = ("tenure", "serve", "--dev", "--data=/dev/shm/development")
+    development.spawn([*machine.stranger.prefix, *words])
+    development.wait_until(lambda output: "listening on " in output)
+    assert "sidecar" in error(machine.app, f"tenure claim billing {PATIENCE}")
+
+
 def test_sidecar_too_many_is_refused(stack: contextlib.ExitStack) -> None:
     site = Site(stack)
     sql = site.primary.database("tenure").query

@@ -93,6 +93,9 @@ pub(crate) enum AuthFailure {
     /// The token from `tenure login` has expired.
     #[error("the login has expired")]
     LoginExpired,
+    /// A sidecar's token has reached a server without authentication.
+    #[error("the token is a sidecar's")]
+    OfSidecar,
     /// A JWT, or a certificate from a binding's CA, has no role.
     #[error("{0}")]
     Unbound(Mismatch),

@@ -29,7 +29,7 @@ use super::exceeded::{Exceeded, RETRY_AFTER};
 use super::reply::{problem, problem_as, record_refusal};
 use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
-use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, Source};
+use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, SIDECAR_TOKEN, Secret, Source};
 use crate::os::clock::wall_seconds;
 use crate::service::{Service, lookup_rate_exceeded, refused_credential, unauthenticated};
 use crate::tls::{ClientCertificate, Role};
@@ -199,6 +199,10 @@ pub(super) async fn principal_of(
     presented: Option<&ClientCertificate>,
 ) -> Result<Arc<Principal>, AuthError> {
     if service.access_control.is_open() {
+        // A development server may have taken the port of a sidecar that is down.
+        if token.is_some_and(|token| is_of_sidecar(token) && service.authenticate(token).is_err()) {
+            return Err(AuthError::Unknown(AuthFailure::OfSidecar));
+        }
         return Ok(Principal::anyone());
     }
     match (token, presented) {
@@ -206,6 +210,10 @@ pub(super) async fn principal_of(
         (None, Some(presented)) => by_certificate(service, presented).map_err(AuthError::Unknown),
         (None, None) => Err(AuthError::Unknown(AuthFailure::Nothing)),
     }
+}
+
+fn is_of_sidecar(token: &str) -> bool {
+    token.parse::<Secret>().is_ok_and(|secret| secret.id() == SIDECAR_TOKEN)
 }
 
 /// Authenticates a bearer token.

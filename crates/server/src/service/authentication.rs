@@ -71,6 +71,11 @@ pub(crate) fn refused_credential(why: &AuthFailure) -> Problem {
                  certificate or a token (--token-file, TENURE_CREDENTIAL, or Authorization: Bearer)";
             Problem::new(Code::Unauthenticated, message)
         }
+        AuthFailure::OfSidecar => {
+            let message = "the token is a sidecar's, but another server has its port: stop that server, and \
+                 start the sidecar";
+            Problem::new(Code::Unauthenticated, message)
+        }
         AuthFailure::Unbound(cause @ Mismatch::Matches { .. }) => {
             let message =
                 format!("{cause}: use another credential, or ask an operator to change auth.bindings");
@@ -94,7 +99,7 @@ pub(crate) fn ended_credential(source: Source) -> Problem {
 
 /// The uniform error for a failed authentication.
 pub(crate) fn unauthenticated() -> Problem {
-    let message = "authentication required: send a valid token (--token-file, TENURE_CREDENTIAL, or Authorization: \
-         Bearer) or client certificate; the cause is in the member's audit log";
+    let message = "authentication required: send a valid token (TENURE_ACCESS_FILE, --token-file, \
+         TENURE_CREDENTIAL, or Authorization: Bearer) or client certificate; the cause is in the member's audit log";
     Problem::new(Code::Unauthenticated, message)
 }
