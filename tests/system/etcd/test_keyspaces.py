@@ -31,6 +31,7 @@ def test_operator_gets_no_keyspace_by_default(stack: contextlib.ExitStack) -> No
     refused = etcdctl("root", operator, "get", "leader")
     assert refused.returncode != 0
     assert "keyspace=NAME" in refused.stderr
+    assert "unexpanded" in etcdctl("keyspace=${STAGE}", operator, "get", "leader").stderr
     status, answer = request(
         member.etcd_address,
         "POST",

@@ -123,9 +123,11 @@ impl etcd::Service for EtcdService {
     }
 
     fn select_keyspace(&self, caller: EtcdCaller, keyspace: &str) -> Result<EtcdCaller, AccessError> {
-        let namespace = Namespace::parse(&composed(keyspace)).map_err(|why| {
+        let invalid = |why: String| {
             AccessError::InvalidKeyspace(format!("the NAME in the user name keyspace=NAME is invalid: {why}"))
-        })?;
+        };
+        input::variables::check_namespace(keyspace).map_err(invalid)?;
+        let namespace = Namespace::parse(&composed(keyspace)).map_err(|why| invalid(why.to_string()))?;
         let caller = EtcdCaller { namespace, ..caller };
         let stated = caller.namespace.as_str();
         if let Some(own) = caller.caller.principal.namespace.as_deref().filter(|own| *own != stated) {
