@@ -28,10 +28,13 @@ impl LeaseContention {
 
     /// One row for each waiter that was read.
     pub(crate) fn waiter_rows(&self) -> Vec<Vec<String>> {
+        let size = self.pool.as_ref().and_then(|pool| pool.slots);
         let rows = self.queues().flat_map(|(kind, queue)| {
             (1_u64..).zip(&queue.waiters).map(move |(position, waiter)| {
                 let state = if waiter.connected { "connected" } else { "disconnected" };
-                vec![position.to_string(), waiter.holder.clone(), waited(waiter), state.into(), kind.into()]
+                let other_size = waiter.slots.filter(|slots| Some(*slots) != size);
+                let wanted = other_size.map_or(kind.to_owned(), |slots| format!("{kind} of {slots}"));
+                vec![position.to_string(), waiter.holder.clone(), waited(waiter), state.into(), wanted]
             })
         });
         rows.collect()
@@ -117,7 +120,7 @@ mod tests {
     use super::*;
 
     fn waiter(waited_ms: Option<u64>, exact: Option<bool>) -> QueuedWaiter {
-        QueuedWaiter { holder: "h".into(), connected: false, waited_ms, exact }
+        QueuedWaiter { holder: "h".into(), connected: false, waited_ms, exact, slots: None }
     }
 
     #[test]

@@ -77,6 +77,14 @@ async fn taken_leases(
     leases
 }
 
+/// Why no lease can be granted for `left_ms`.
+pub(crate) fn describe_pause(left_ms: u64) -> String {
+    format!(
+        "new grants are paused for {} after a possible loss of data (see `tenure members resume-grants --help`)",
+        format_seconds(left_ms)
+    )
+}
+
 /// The size of the lease's pool, if the caller gives it another.
 fn other_size(lease: &Lease, slots: Option<u32>) -> Option<u32> {
     lease.pool_size.filter(|size| slots.is_some_and(|slots| slots != *size))
@@ -123,10 +131,7 @@ pub(crate) fn describe_holder(lease: &Lease) -> String {
             format!("in cooldown: {admitted} may claim it for {}", format_seconds(cooldown.remaining_ms))
         }
         (None, None) => match lease.grants_paused_ms {
-            Some(left) => format!(
-                "not known to be held, but new grants are paused for {} after a possible loss of data",
-                format_seconds(left)
-            ),
+            Some(left) => format!("unavailable, because {}", describe_pause(left)),
             None => "free".to_owned(),
         },
     }

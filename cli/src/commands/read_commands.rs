@@ -185,6 +185,9 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
         Ok((lease, contention))
     })?;
     report_stale(lease.stale);
+    if let Some(left) = lease.grants_paused_ms {
+        say(crate::wait_notice::describe_pause(left));
+    }
     let (waiters, pool) = (contention.total(), contention.pool.as_ref());
     let mut row = args.columns.row(&lease, waiters, format);
     match (format, pool) {

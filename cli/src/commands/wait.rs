@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::rules::slot_number;
 use api::wire::Free;
 use clap::Args;
 use nix::sys::signal::Signal;
@@ -11,6 +12,7 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, LeaseReply, print};
 use crate::signals::run_interruptible;
 use crate::still_held::explain_timeout;
+use crate::wait_notice::describe_pause;
 use crate::{parse, wait_notice};
 
 /// Wait until a lease is free, without claiming it.
@@ -48,20 +50,29 @@ async fn until_free(args: &Wait) -> Result<Free, Failure> {
     if timeout == Some(Duration::ZERO) {
         return check_free(&session.get(&args.cluster.namespace, &args.name).await?);
     }
-    let waiting = format!("waiting until {} is free", quoted(&args.name));
+    let waiting = |lease: &api::wire::Lease| {
+        let text = format!("waiting until {} is free", quoted(&args.name));
+        lease.grants_paused_ms.map_or(text.clone(), |left| format!("{text}: {}", describe_pause(left)))
+    };
     let free = session.wait(&args.cluster.namespace, &args.name, args.after, timeout);
     let lease = (&session, args.cluster.namespace.as_str(), args.name.as_str());
     let watched = (&session, args.cluster.namespace.as_str(), std::slice::from_ref(&args.name));
-    let (free, _) = wait_notice::with_notice(free, watched, None, None, |_| waiting).await;
+    let (free, _) = wait_notice::with_notice(free, watched, None, None, waiting).await;
     match free {
         Ok(free) => Ok(free),
         Err(error) => Err(explain_timeout(error.into(), lease, "free within --timeout").await),
     }
 }
 
-/// Fails with `still_held` if the lease is held or in cooldown.
+/// Fails with `still_held` if the lease cannot be claimed now.
 fn check_free(lease: &api::wire::Lease) -> Result<Free, Failure> {
-    if lease.held.is_none() && lease.cooldown.is_none() {
+    let is_slot = lease.name.rsplit_once('/').is_some_and(|(_, last)| slot_number(last).is_some());
+    if let Some(size) = lease.pool_size.filter(|_| !is_slot) {
+        let message =
+            format!("lease {} is in use as a pool of {size}; name one of its slots", quoted(&lease.name));
+        return Err(api::wire::Problem::new(api::wire::Code::Conflict, message).into());
+    }
+    if lease.held.is_none() && lease.cooldown.is_none() && lease.grants_paused_ms.is_none() {
         return Ok(Free { revision: lease.revision });
     }
     let message = format!("lease {} is {}", quoted(&lease.name), wait_notice::describe_holder(lease));

@@ -29,6 +29,11 @@ export interface components {
              *     the holder. If omitted, the server generates one for this call.
              */
             instance?: bigint;
+            /**
+             * @description Lets an operator release the grant by its token alone, as a script does after `tenure claim`.
+             *     A request without `instance` implies it. Any other grant needs its instance, or a revoke.
+             */
+            manual?: boolean;
             /** @description The lease's name, 1 to 256 bytes. */
             name: string;
             /** @description The lease's namespace, 1 to 64 bytes. */
@@ -41,7 +46,8 @@ export interface components {
             /**
              * Format: int64
              * @description Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
-             *     to `NAME/(slots - 1)`. Without `direct`, a slot is always granted unconfirmed.
+             *     to `NAME/(slots - 1)`. Without `direct`, a slot is always granted unconfirmed. While the
+             *     pool is in use with another size, the call gets no slot.
              */
             slots?: number | null;
             /** @description Whether the caller is a standby, whose long wait is normal. For display only. */
@@ -96,6 +102,11 @@ export interface components {
              *     the holder. If omitted, the server generates one for this call.
              */
             instance?: bigint;
+            /**
+             * @description Lets an operator release the grant by its token alone, as a script does after `tenure claim`.
+             *     A request without `instance` implies it. Any other grant needs its instance, or a revoke.
+             */
+            manual?: boolean;
             /** @description The lease's name, 1 to 256 bytes. */
             name: string;
             /** @description The lease's namespace, 1 to 64 bytes. */
@@ -122,6 +133,8 @@ export interface components {
             holder: string;
             /** @description The holder's instance, as in a claim of one lease. */
             instance?: bigint;
+            /** @description As in a claim of one lease. */
+            manual?: boolean;
             /** @description 2 to 16 different names. */
             names: string[];
             /** @description The namespace of all the leases. */
@@ -490,6 +503,12 @@ export interface components {
         Lease: {
             /** @description The cooldown, if one is in effect. */
             cooldown?: components["schemas"]["Cooldown"];
+            /**
+             * Format: int64
+             * @description How much longer the cluster makes no new grant, after a possible loss of data. Present only
+             *     in the response to get.
+             */
+            grants_paused_ms?: number;
             /** @description The current grant. Absent if the lease is free. */
             held?: components["schemas"]["Held"];
             /**
@@ -505,6 +524,12 @@ export interface components {
             namespace: string;
             /** @description The pins that keep its grant from expiring. */
             pins?: components["schemas"]["Pinned"][];
+            /**
+             * Format: int32
+             * @description The size with which the pool of this name, or this slot's pool, is in use. Present only in
+             *     the response to get.
+             */
+            pool_size?: number;
             /**
              * Format: int64
              * @description The longest cooldown that a release of it may start, in milliseconds. Present only in the
@@ -669,6 +694,11 @@ export interface components {
             /** @description The waiting holder. */
             holder: string;
             /**
+             * Format: int32
+             * @description The size that it gives the pool, if it waits for a slot. It gets none while the pool has another.
+             */
+            slots?: number;
+            /**
              * Format: int64
              * @description How long it has waited, on the lease clock. Absent if the leader cannot tell.
              */
@@ -708,7 +738,10 @@ export interface components {
              * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
              */
             deadline_ms?: number | null;
-            /** @description The instance that claimed the lease. Only an operator or an app-admin may omit it. */
+            /**
+             * @description The instance that claimed the lease. Only an operator or an app-admin may omit it, and
+             *     only for a `manual` grant.
+             */
             instance?: bigint;
             /** @description The lease's name. */
             name: string;

@@ -79,6 +79,9 @@ pub struct QueuedWaiter {
     /// If false, it already waited under an earlier leader, and `waited_ms` is a lower bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exact: Option<bool>,
+    /// The size that it gives the pool, if it waits for a slot. It gets none while the pool has another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slots: Option<u32>,
 }
 
 /// List the leases and pools that have waiters.

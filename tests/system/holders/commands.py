@@ -9,9 +9,11 @@ from rig import TENURE_BIN, Process, Starting, Tenure, attempt_tenure, new_folde
 STORES = pytest.mark.parametrize("on_postgres", [False, True], ids=["raft", "postgres"])
 
 
-def start(stack: contextlib.ExitStack, size: int = 1, **options: bool) -> Tenure:
+def start(
+    stack: contextlib.ExitStack, size: int = 1, *, on_postgres: bool = False, etcd: bool = False
+) -> Tenure:
     with Starting():
-        return Tenure(stack, size, **options)
+        return Tenure(stack, size, on_postgres=on_postgres, etcd=etcd)
 
 
 def attempt(endpoints: str, line: str) -> subprocess.CompletedProcess[str]:

@@ -1,5 +1,5 @@
 """A cluster that may have forgotten a grant does not give its lease a second holder."""
-# promise:one-believer promise:database-failover
+# promise:one-believer promise:pause promise:database-failover
 
 import base64
 import contextlib
@@ -15,9 +15,15 @@ pytestmark = pytest.mark.workers(4)
 
 def assert_paused(member: Member) -> None:
     member.wait_until_serving()
-    for line in ("claim forgotten", "acquire forgotten --timeout 1s", "wait forgotten --timeout 1s"):
+    for line in (
+        "claim forgotten",
+        "acquire forgotten --timeout 1s",
+        "wait forgotten --timeout 1s",
+        "wait forgotten --timeout 0",
+    ):
         done = attempt(member.address, line)
         assert done.returncode == 1 and "resume-grants" in done.stderr, (line, done)
+    assert "paused" in attempt(member.address, "get forgotten").stderr
 
 
 def assert_operator_ends_pause(stack: contextlib.ExitStack, member: Member) -> None:
@@ -47,7 +53,7 @@ def restored(stack: contextlib.ExitStack, on_postgres: bool, *flags: str) -> Mem
     claim(old.endpoints, "claim forgotten --ttl 50s")
     old.kill()
     place = f"--store={Postgres(stack).url}" if on_postgres else "--data=new"
-    run_tenure("restore", "backup", place, *flags, cwd=old.folder)
+    run_tenure("restore", "backup", place, "--allow-volatile-data", *flags, cwd=old.folder)
     member = Member(stack, old.folder, ["--dev", place], number=2).start()
     member.wait_until_serving()
     return member
@@ -129,7 +135,13 @@ def test_recovery_pauses_new_grants(stack: contextlib.ExitStack) -> None:
     survivor.stop()
     claim(cluster.endpoints, "claim forgotten --ttl 50s")
     cluster.kill()
-    words = ("recover", str(survivor.number), "--sole-survivor", "--data=new")
+    words = (
+        "recover",
+        str(survivor.number),
+        "--sole-survivor",
+        "--data=new",
+        "--allow-volatile-data",
+    )
     recovery = attempt_tenure(*words, cwd=cluster.folder)
     assert recovery.returncode == 0, recovery.stderr
     assert_paused(Member(stack, cluster.folder, ["--dev", "--data=new"], number=4).start())

@@ -1,5 +1,5 @@
 """Callers that disagree about a pool never work side by side."""
-# promise:one-believer
+# promise:pools
 
 import contextlib
 
@@ -22,6 +22,7 @@ def test_another_size_waits_until_the_pool_is_unused(
 
     larger = spawn(stack, cluster.endpoints, "--slots 5 gpu")
     larger.wait_until(lambda output: "in use with 2 slots" in output)
+    assert "slot of 5" in attempt(endpoints, "queue gpu").stdout
     second = hold(stack, cluster.endpoints, "--slots 2 gpu")
     # The size is in the grants, so the next leader knows it.
     cluster.leader().restart()
@@ -41,6 +42,9 @@ def test_pool_and_its_plain_name_refuse_each_other(
     slot = hold(stack, endpoints, "--slots 2 gpu")
     plain = attempt(endpoints, "run gpu -- true")
     assert plain.returncode != 0 and "--slots 2" in plain.stderr, plain.stderr
+    for line in ("wait gpu", "wait gpu --timeout 0"):
+        assert "pool of 2" in attempt(endpoints, line).stderr
+    assert attempt(endpoints, "wait gpu/1 --timeout 0").returncode == 0
     assert attempt(endpoints, "run gpu/1 -- true").returncode == 0, "a slot by name fits any size"
 
     slot.stop()

@@ -186,6 +186,7 @@ fn waiter_of(waiter: &WaiterView, now: Time) -> QueuedWaiter {
         connected: waiter.live,
         waited_ms: waiter.arrival.map(|arrival| arrival.at.until(now).as_millis()),
         exact: waiter.arrival.map(|arrival| arrival.is_exact),
+        slots: waiter.slots,
     }
 }
 

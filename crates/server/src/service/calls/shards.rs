@@ -81,7 +81,7 @@ impl Service {
         Ok((advice, is_worker))
     }
 
-    fn size_in_use(&self, pool: &Key) -> Option<u32> {
+    pub(super) fn size_in_use(&self, pool: &Key) -> Option<u32> {
         let mut size = None;
         self.backend.peek(&mut |table, _| size = table.pool_size(pool));
         size

@@ -11,6 +11,7 @@ use replica::{Absence, AcquireOptions, Answer, PoolRequest, WaitId};
 use super::timeouts;
 use crate::identity::{self, Caller, Scope};
 use crate::service::observation::ObservedAcquire;
+use crate::service::replies::refusals::{is_pool, lease_named};
 use crate::service::responder::AuditedResponder;
 use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, rights, stopping};
 
@@ -73,6 +74,9 @@ impl Service {
         let slot = self.permit(caller, identity::Operation::Wait, scope)?.share;
         let key = parse::key(&wait.namespace, &wait.name)?;
         let timeout = parse::timeout(wait.timeout_ms)?;
+        if let Some(size) = self.size_in_use(&key) {
+            return Err(is_pool(&lease_named(&wait.name, &wait.namespace), size));
+        }
         let reply = Box::new(move |waited| {
             drop(slot);
             responder.respond(CallResult::Waited(waited));

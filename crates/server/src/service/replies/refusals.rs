@@ -93,13 +93,7 @@ pub(in crate::service) fn refused(
             let message = format!("{lease} is a slot of a pool that is in use with the size {size}: retry");
             Problem::new(Code::Conflict, message)
         }
-        Refusal::IsPool { size } => {
-            let message = format!(
-                "{lease} is in use as a pool of {size}, whose slots this call would not exclude. Nothing was \
-                 done; ask for a slot (--slots {size}), or use another name"
-            );
-            Problem::new(Code::Conflict, message)
-        }
+        Refusal::IsPool { size } => is_pool(&lease, size),
         Refusal::IsNoPool { holder } => {
             let message = format!(
                 "{lease} is held as a single lease by {}, which a slot would not exclude. Nothing was done; \
@@ -137,6 +131,15 @@ pub(in crate::service) fn refused(
             Problem::new(Code::Unknown, "a call on leases got the answer to a transaction: report this bug")
         }
     }
+}
+
+/// The error for a call on the plain name of a pool that is in use.
+pub(in crate::service) fn is_pool(lease: &str, size: u32) -> Problem {
+    let message = format!(
+        "{lease} is in use as a pool of {size}, whose slots this call would not exclude. Nothing was done; \
+         ask for a slot (--slots {size}), name one, or use another name"
+    );
+    Problem::new(Code::Conflict, message)
 }
 
 /// The error for a lease that cannot be granted during the pause of new grants.
@@ -278,7 +281,7 @@ pub(in crate::service) fn not_yours(
             )
         }
         (TokenMismatch::NoInstance, _) => format!(
-            "{} of {lease} belongs to a program, which would work on beside the next holder. Nothing was done; \
+            "{} of {lease} belongs to a program, which would keep running beside the next holder. Nothing was done; \
              use `tenure revoke`, which lets it stop first, or give the instance of its claim",
             grant_label(request)
         ),
