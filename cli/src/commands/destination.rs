@@ -115,6 +115,9 @@ impl Destination {
 
     /// Prints the steps that remain before other members can join.
     pub(crate) fn print_next_steps(&self, beginning: &RestoreTarget, made: &NewCluster) {
+        if beginning.whole.is_none() && self.config.is_none() {
+            say("the member also needs its settings for TLS and authentication, or --dev");
+        }
         if made.address.is_none() {
             let member = made.member;
             say(format!(
@@ -135,7 +138,6 @@ impl Destination {
                 CaKeyPresence::NotNeeded => {}
             }
         } else if self.config.is_none() {
-            say("the member also needs its settings for TLS and authentication, or --dev");
             say("to let other members join, add --peer-listen ADDRESS:PORT to the first start; later \
                  starts remember it");
         }

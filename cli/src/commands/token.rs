@@ -14,7 +14,7 @@ use api::wire::{ChangeTokens, CreateToken, TokenChange, TokenView, Tokens};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, escaped};
 use crate::output::say;
 use crate::parse;
 use crate::scope::Scope;
@@ -189,8 +189,9 @@ fn check_new_scope(role: &str, scope: &Scope) -> Result<(), Failure> {
     }
     let remedy = match role {
         "app" | "unit" | "app-admin" => {
+            let example = scope.limit().map_or("default".to_owned(), |limit| escaped(&limit.namespace));
             return Err(Failure::usage(format!(
-                "the role {role} needs a namespace; give --namespace, such as --namespace default"
+                "the role {role} needs a namespace; give --namespace, such as --namespace {example}"
             )));
         }
         "backup" => "a backup has all namespaces, so give --all-namespaces",

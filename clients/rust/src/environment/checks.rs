@@ -34,7 +34,7 @@ pub(super) fn check_names() -> Result<(), EnvError> {
     let mut names = std::env::vars_os().map(|(name, _)| name.to_string_lossy().into_owned());
     let Some(name) = names.find(|name| variables::is_misspelt_namespace(name)) else { return Ok(()) };
     let reason = format!(
-        "the variable {} is unknown, and may be meant for this one. Nothing was done; rename it, or unset it",
+        "the variable {} is unknown, and may be a misspelling of this one. Nothing was done; rename it, or unset it",
         Quoted(&name)
     );
     Err(invalid(NAMESPACE, reason))
