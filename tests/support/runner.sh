@@ -3,7 +3,7 @@
 # servers and clients would otherwise use a real cluster or database. A test cannot change its own
 # environment without `unsafe`. The programs of `cargo run` keep all variables.
 case ${1%/*} in
-*/deps)
+*/out)
   for name in $(env | cut -d= -f1); do
     case $name in
     TENURE_SKIPPED | TENURE_PREVIOUS | *[!A-Z0-9_]*) ;;
