@@ -83,6 +83,23 @@ def test_large_join(languages: tuple[str, ...], store: str) -> None:
     assert show("large join", runs).moves <= 300
 
 
+@STORES
+@FLEETS
+def test_change_of_the_count(languages: tuple[str, ...], store: str) -> None:
+    """From 16 shards to 32 and back on three workers, beside a handover of all 16."""
+    gaps = defaultdict(list)
+    for _ in range(RUNS):
+        with contextlib.ExitStack() as stack:
+            cluster = Tenure(stack, 3, on_postgres=store == "postgres")
+            fleet = Fleet(stack, cluster, languages, Options(count=16))
+            events.begin(fleet, 3)
+            for count in (32, 16):
+                gaps[f"change to {count}"].append(events.change_count(fleet, count))
+            gaps["handover"].append(events.hand_over_all(fleet))
+    for event, found in gaps.items():
+        print(f"\n{event}: longest gap {median(found):.2f} s", end="")
+
+
 def test_cost_at_rest(stack: contextlib.ExitStack) -> None:
     """1,024 shards on 100 workers."""
     cluster = Tenure(stack, 3)

@@ -87,3 +87,14 @@ def kill_leader(fleet: Fleet) -> Figures:
     found = _outcome(fleet, since)
     fleet.cluster.start()
     return found
+
+
+def hand_over_all(fleet: Fleet) -> float:
+    """Stops all workers but a new one. Returns the longest time that a shard had no worker."""
+    old = list(fleet.serving)
+    fleet.start()
+    fleet.settle()
+    since = time.time()
+    for replica in old:
+        fleet.stop(replica)
+    return _outcome(fleet, since).longest_gap
