@@ -70,6 +70,7 @@ fn restored_leases_are_unclaimable_for_their_ttl() {
     let stderr = node.fails(&["extend", "db/primary", "--token", &token], 1);
     assert!(stderr.contains("error[lost]: ") && stderr.contains("restored"), "{stderr}");
     node.fails(&["check", "db/primary", &token], 1);
+    node.done(&["members", "resume-grants"]);
     let stderr = node.fails(&["claim", "db/primary", "--holder", "h2"], 1);
     assert!(stderr.contains("error[cooldown]: "), "{stderr}");
     let history = node.done(&["history", "db/primary"]);

@@ -56,8 +56,7 @@ fn ca_of_a_binding_signs_only_that_identity() {
         fs::write(&file, params.signed_by(&key, ca).unwrap().pem() + &key.serialize_pem()).unwrap();
         let output = cluster
             .operator("whoami")
-            .env("TENURE_CERT", file.path())
-            .env("TENURE_KEY", file.path())
+            .args(["--cert".as_ref(), file.path().as_os_str(), "--key".as_ref(), file.path().as_os_str()])
             .output()
             .unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()

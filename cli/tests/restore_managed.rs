@@ -74,6 +74,7 @@ fn access_files_outlast_two_restores() {
         let output = exits(0, restore(&cluster, machine, "--from saved --keep-tokens"));
         assert!(output.contains("patroni") && !output.contains("warning"), "{output}");
         let _member = cluster.start(machine);
+        done(with_file(&cluster, &format!("{machine}/operator/admin.json"), "members resume-grants"));
         done(with_file(&cluster, "app.json", &format!("claim app/{machine}")));
         done(with_file(&cluster, &format!("{machine}/operator/admin.json"), "token list"));
         let id = cluster.json("status")["cluster"].as_str().unwrap().to_owned();
@@ -135,6 +136,7 @@ fn interrupted_restore_can_be_repeated() {
         if cluster.folder.path("1").exists() {
             // The kill came after the rename, so the folder must be complete.
             let _member = cluster.start(1);
+            done(with_file(&cluster, "1/operator/admin.json", "members resume-grants"));
             done(with_file(&cluster, "app.json", "claim app"));
             return cluster.folder.command("--version");
         }

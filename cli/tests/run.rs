@@ -17,9 +17,10 @@ use support::{Server, binary, program, until};
 fn run_passes_environment_stdin_and_exit_code() {
     let node = Server::start();
     let script = "echo $TENURE_LEASE $TENURE_NAMESPACE $TENURE_HOLDER $TENURE_TOKEN; exit 7";
+    let token = crate::common::locks::next_token(&node);
     let ended = RunProcess::start(&node, &["--holder", "mysql/0"], &sh(script)).end();
     assert_eq!(ended.code, Some(7), "{}", ended.stderr);
-    assert_eq!(ended.stdout, "job default mysql/0 1\n");
+    assert_eq!(ended.stdout, format!("job default mysql/0 {token}\n"));
     assert!(node.done(&["get", "job"]).contains("\tfree\t"), "it is released at once");
 
     let check = format!("{} check $TENURE_LEASE $TENURE_TOKEN", binary());
@@ -46,13 +47,17 @@ fn waiter_takes_over_when_tenure_is_killed() {
     let (first, other) = two(&node, &journal, &journal.script());
     let (command, guardian) = (first.command(), first.guardian());
     assert_eq!(journal.tokens().len(), 1);
+    let first_token = crate::common::locks::token_of(&node, "job");
     first.signal(Signal::SIGKILL);
     until("its command is gone", || !is_alive(command));
     until("its guardian is gone", || !is_alive(guardian));
     until("the other runs", || journal.tokens().len() == 2);
     journal.assert_no_overlap();
     let stderr = other.stderr();
-    assert!(stderr.contains("\"job\": held by \"") && stderr.contains("\" under token 1"), "{stderr}");
+    assert!(
+        stderr.contains("\"job\": held by \"") && stderr.contains(&format!("\" under token {first_token}")),
+        "{stderr}"
+    );
     assert!(stderr.contains("holding \"job\" under token "), "{stderr}");
 }
 
@@ -199,19 +204,15 @@ fn immediate_revoke_kills_the_command_at_once() {
 }
 
 #[test]
-fn release_by_another_client_is_reported() {
+fn revoke_by_another_client_is_reported() {
     let node = Server::start();
     let run = RunProcess::start(&node, &[], &sh("sleep 1000"));
-    let token = || {
-        let lease = node.done(&["get", "job"]);
-        lease.split('\t').nth(1).filter(|token| *token != "-").map(str::to_owned)
-    };
-    until("it is held", || token().is_some());
-    node.done(&["release", "job", "--token", &token().expect("it is held")]);
+    until("it runs", || !node.done(&["get", "job"]).contains("\tfree\t"));
+    node.done(&["revoke", "job", "--now"]);
     let ended = run.end();
     assert_eq!(ended.code, Some(1), "{}", ended.stderr);
     assert!(
-        ended.stderr.contains("error[lost]: lease \"job\"") && ended.stderr.contains("released by another"),
+        ended.stderr.contains("error[lost]: lease \"job\"") && ended.stderr.contains("revoked"),
         "{}",
         ended.stderr
     );

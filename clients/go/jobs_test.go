@@ -2,7 +2,6 @@ package tenure_test
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"

@@ -73,7 +73,8 @@ class Api:
     async def occupy(self, name: str, holder: str = "test", **fields: Any) -> Json:
         """Claims a lease, and returns the fields of its release."""
         claim = {"name": name, "holder": holder, "ttl_ms": LONG_TTL_MS, "instance": "1", "seq": "1"}
-        return {"name": name, "token": (await self.ask("claim", **claim, **fields))["token"]}
+        grant = await self.ask("claim", **claim, **fields, manual=True)
+        return {"name": name, "token": grant["token"]}
 
     async def revision(self) -> str:
         return str((await self.ask("leases/default/any"))["revision"])

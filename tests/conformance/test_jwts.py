@@ -160,7 +160,7 @@ async def keeping_order(api: Api, name: str, replicas: dict[str, Client]) -> Asy
     async def take_last_turn() -> int:
         claim = {"holder": "last", "instance": "1", "seq": "1", "timeout_ms": 300_000}
         token = (await api.ask("acquire", name=name, **claim))["token"]
-        await api.ask("release", name=name, token=token)
+        await api.ask("release", name=name, token=token, instance="1")
         return int(token)
 
     held = await api.occupy(name)

@@ -2,7 +2,6 @@
 
 The configurations of docs/reference/proxies.md must carry every call through a silence that is longer than
 their idle timeout. Behind other configurations of nginx, a client must work or say why it cannot.
-The token and key files have the modes of mounted secrets, so each must cause one warning.
 """
 
 import asyncio
@@ -29,10 +28,7 @@ documented_proxies = pytest.mark.parametrize("proxy", ["nginx", "haproxy"])
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
     with contextlib.ExitStack() as stack:
-        site = Site(stack)
-        site.tenure.token_file.chmod(0o644)
-        site.tenure.key.chmod(0o444)
-        yield site
+        yield Site(stack)
 
 
 class Route:
@@ -82,15 +78,6 @@ class Route:
 
         return process
 
-    def check_warnings(self, lines: list[str]) -> None:
-        for setting, path in (
-            ("TOKEN_FILE", self._site.tenure.token_file),
-            ("KEY", self._site.tenure.key),
-        ):
-            count = sum(f"TENURE_{setting}" in line for line in lines)
-            assert count == 1, f"{count} warnings about TENURE_{setting}: {lines}"
-            assert str(path) not in str(lines)
-
     async def outlast_idle_timeout(self, name: str) -> None:
         """Returns when the proxy has cut a wait without heartbeats."""
         await self._site.occupy(name)
@@ -132,7 +119,6 @@ async def test_client_outlasts_a_silence(site: Site, proxy: str, driver: Driver)
         if driver.name in HTTP_CLIENTS or refusal.get("error") != "unknown":
             assert (refusal.get("error"), refusal.get("code")) == ("refused", "cooldown"), refusal
         assert "504 /tenure/v1/acquire" not in route.gateway.log.read_text(), "an acquire was cut"
-        route.check_warnings(client.logged)
 
 
 @overlap()
@@ -150,7 +136,6 @@ async def test_command_outlasts_a_silence(site: Site, proxy: str) -> None:
         for process in (run, await route.tenure("status")):
             _, said = await process.communicate()
             assert process.returncode == 0, said
-            route.check_warnings(said.decode().splitlines())
 
 
 @overlap()

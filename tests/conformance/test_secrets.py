@@ -221,6 +221,7 @@ async def test_secret_that_every_user_can_read(
         await program.expect_error(variable, "every user can read")
 
 
+@overlap(2)
 @pytest.mark.namespaces(network=False)
 @each_program
 async def test_secret_of_a_container_may_be_readable(driver: Driver, tenure: Tenure) -> None:

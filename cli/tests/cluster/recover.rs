@@ -55,6 +55,9 @@ fn recovery_keeps_known_grants_and_raises_tokens() {
     let (code, said) = at(&serving, &["claim", "b", "--holder", "h2"]);
     assert!(code == Some(1) && said.contains("error[held]"), "{said}");
     let (code, said) = at(&serving, &["claim", "c", "--holder", "h2"]);
+    assert!(code == Some(1) && said.contains("resume-grants"), "{said}");
+    serving.done(&["members", "resume-grants"]);
+    let (code, said) = at(&serving, &["claim", "c", "--holder", "h2"]);
     assert_eq!(code, Some(0), "{said}");
     let number = |text: &str| text.parse::<u64>().unwrap();
     let (new, next) =

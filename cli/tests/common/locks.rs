@@ -76,3 +76,20 @@ pub(crate) fn json(node: &Server, line: &str, code: i32) -> Value {
 pub(crate) fn is_free(node: &Server, name: &str) -> bool {
     node.done(&["get", name]).contains("\tfree\t")
 }
+
+/// The token of the lease's current grant.
+pub(crate) fn token_of(node: &Server, name: &str) -> u64 {
+    json(node, &format!("get {name}"), 0)["held"]["token"]
+        .as_str()
+        .expect("a grant")
+        .parse()
+        .expect("a number")
+}
+
+/// The token of the cluster's next grant.
+pub(crate) fn next_token(node: &Server) -> u64 {
+    json(node, "claim probe", 0);
+    let token = token_of(node, "probe");
+    json(node, &format!("release probe --token {token}"), 0);
+    token + 1
+}

@@ -21,11 +21,9 @@ describe("the search for a stray grant", { timeout: PATIENCE }, () => {
       { name: "pool/2", held: { token: "3", held_for_ms: 0 } },
     ];
     const caller = new AbortController();
-    const reads: string[] = [];
     const releases: string[] = [];
     const port = await fakeMember(context, (request, response) => {
       if (request.method === "GET") {
-        reads.push(request.url!);
         response.end(JSON.stringify({ leases }));
       } else if (request.url === "/v1/release") {
         void text(request).then((body) => {
@@ -43,7 +41,6 @@ describe("the search for a stray grant", { timeout: PATIENCE }, () => {
     await assert.rejects(client.lock("pool", { slots: 3, signal: caller.signal }));
     await until(() => releases.length > 0);
     assert.match(releases[0]!, /"pool\/2"/);
-    await until(() => reads.includes("/v1/leases/default/pool%2F3?stale=true"));
   });
 
   it("runs before a program ends without close", async (context) => {

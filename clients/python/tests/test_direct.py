@@ -59,7 +59,6 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             link.leave("the test has replaced it")
             await (await member.asked("acquire")).grant(token=7, slot=0)
             guard = await hold
-            await member.asked("get")
             await first.grant(token=8, slot=1)
             await link.await_listeners()
             release = asyncio.create_task(guard.release())

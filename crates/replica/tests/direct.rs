@@ -55,6 +55,7 @@ async fn free_lease_and_slot_take_one_entry_up_to_the_longest_ttl() {
         let is_short = ttl_ms == 30_000;
         assert!(direct(&handle, &name, ttl_ms, None).await.confirmed);
         assert_eq!(took_one_entry(&handle, &name).await, is_short, "{name}");
+        let name = format!("pool-{name}");
         assert_eq!(direct(&handle, &name, ttl_ms, ONE).await.confirmed, is_short, "{name}");
         assert_eq!(took_one_entry(&handle, &format!("{name}/0")).await, is_short, "{name}");
     }

@@ -14,7 +14,8 @@ fn row(guarded: &Guarded, token: &str, name: &str) -> Value {
 }
 
 fn acquire(name: &str, holder: &str, more: &Value) -> Value {
-    let mut body = json!({"namespace": "prod", "name": name, "holder": holder, "direct": true});
+    let mut body =
+        json!({"namespace": "prod", "name": name, "holder": holder, "direct": true, "manual": true});
     body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     body
 }
@@ -23,6 +24,12 @@ fn release(guarded: &Guarded, name: &str) {
     let lease = guarded.get(Some(&guarded.admin), &format!("/v1/leases/prod/{name}")).json();
     let body = json!({"namespace": "prod", "name": name, "token": lease["held"]["token"]});
     assert_eq!(guarded.post(Some(&guarded.admin), "/v1/release", &body).status, 200);
+}
+
+/// Claims like a script, so that [`release`] needs no instance.
+fn claim(guarded: &Guarded, token: &str, name: &str, holder: &str) {
+    let body = json!({"namespace": "prod", "name": name, "holder": holder});
+    assert_eq!(guarded.post(Some(token), "/v1/claim", &body).status, 200);
 }
 
 fn hold_and_release(guarded: &Guarded, session: &mut Session, name: &str, more: &Value) {
@@ -42,7 +49,7 @@ fn metrics(guarded: &Guarded) -> String {
 fn slow_wait_names_the_holder_and_the_hold_has_its_length() {
     let guarded = Guarded::start();
     let (_, token) = app(&guarded, "billing", json!({}));
-    assert_eq!(guarded.claim(&token, "prod", "billing/a", "slow").status, 200);
+    claim(&guarded, &token, "billing/a", "slow");
     let mut patient = guarded.session(&token);
     call(&mut patient, 1, "acquire", acquire("billing/a", "patient", &json!({})));
     until("it waits", || guarded.get(Some(&token), "/v1/queues").json()["total"] == 1);
@@ -201,7 +208,7 @@ fn app_sees_nothing_of_another_application() {
     let (_, namesake) = app(&guarded, "billing", json!({"leases": ["secret"]}));
     let (_, payroll) = app(&guarded, "secret", json!({}));
     for (token, name) in [(&namesake, "secret/one"), (&payroll, "secret/two")] {
-        assert_eq!(guarded.claim(token, "prod", name, "pod-1").status, 200);
+        claim(&guarded, token, name, "pod-1");
         assert_eq!(guarded.claim(token, "prod", name, "pod-2").status, 409);
         release(&guarded, name);
         hold_and_release(&guarded, &mut guarded.session(token), "secret/b", &json!({}));
@@ -262,8 +269,8 @@ fn routine_refusals_are_left_out_and_a_refused_schedule_is_kept() {
     let mut release = json!({"namespace": "prod", "name": "billing/a", "token": grant["token"]});
     release["instance"] = "7".into();
     assert_eq!(guarded.post(Some(&token), "/v1/release", &release).problem().1, "not_yours");
-    let release =
-        json!({"namespace": "prod", "name": "billing/a", "token": grant["token"], "cooldown_ms": 60_000});
+    release["instance"] = "6".into();
+    release["cooldown_ms"] = 60_000.into();
     assert_eq!(guarded.post(Some(&guarded.admin), "/v1/release", &release).status, 200);
     assert_eq!(guarded.claim(&token, "prod", "billing/a", "second").problem().1, "cooldown");
     let job =

@@ -87,7 +87,7 @@ fn healthy_grant_from_an_acquire_ends_with_its_whole_ttl_left() {
     // The first acquire comes through the queue, because a new leader is in its grace.
     for name in ["queued", "free"] {
         let token = node.post("/v1/acquire", &acquire(name, "h", None).to_string()).json();
-        let grant = json!({"name": name, "token": token["token"]}).to_string();
+        let grant = json!({"name": name, "token": token["token"], "instance": "1"}).to_string();
         if token["confirmed"] == false {
             assert_eq!(node.post("/v1/extend", &grant).status, 200);
         }

@@ -134,7 +134,7 @@ fn unit_extends_and_releases_only_its_own_grant() {
     let [(_, zero), (_, one)] = ["mysql/0", "mysql/1"].map(|unit| guarded.token(unit, "unit", &mine));
     let granted = guarded.claim(&zero, "mine", "mysql", "mysql/0");
     assert_eq!(granted.status, 200, "{granted:?}");
-    let grant = json!({"namespace": "mine", "name": "mysql", "token": granted.json()["token"]});
+    let mut grant = json!({"namespace": "mine", "name": "mysql", "token": granted.json()["token"]});
     // Neither omitting the instance, as an operator may, nor knowing it gives access to another
     // unit's grant.
     for instance in [None, Some("7")] {
@@ -151,6 +151,7 @@ fn unit_extends_and_releases_only_its_own_grant() {
             );
         }
     }
+    grant["instance"] = "7".into();
     for path in ["/v1/extend", "/v1/release"] {
         assert_eq!(guarded.post(Some(&zero), path, &grant).status, 200, "{path}");
     }
@@ -180,14 +181,16 @@ fn app_admin_claims_for_its_units_and_manages_its_leases() {
     for (name, holder) in [("mysql", "mysql/0"), ("mysql/backup", "mysql/7")] {
         let granted = guarded.claim(&token, "mine", name, holder);
         assert_eq!(granted.status, 200, "{granted:?}");
-        let grant = json!({"namespace": "mine", "name": name, "token": granted.json()["token"]});
+        let token_of_grant = granted.json()["token"].take();
+        let grant = json!({"namespace": "mine", "name": name, "token": token_of_grant, "instance": "7"});
         for path in ["/v1/extend", "/v1/release"] {
             let done = guarded.post(Some(&token), path, &grant);
             assert_eq!(done.status, 200, "{path}: {done:?}");
         }
     }
-    // The app-admin may extend and release the grant of any holder.
-    let granted = guarded.claim(&guarded.admin, "mine", "mysql", "somebody");
+    // The app-admin may extend and release the grant of any holder's script.
+    let claim = json!({"namespace": "mine", "name": "mysql", "holder": "somebody"});
+    let granted = guarded.post(Some(&guarded.admin), "/v1/claim", &claim);
     assert_eq!(granted.status, 200, "{granted:?}");
     let grant = json!({"namespace": "mine", "name": "mysql", "token": granted.json()["token"]});
     // The successor in a revoke must be one of its units too.

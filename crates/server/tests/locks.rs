@@ -100,7 +100,7 @@ fn full_pool_times_out_or_serves_its_waiter() {
 fn contended_pool(node: &Node, waiters: &mut Session, count: u64) -> Vec<String> {
     // A pool's first grant shows that the leader's grace is over.
     token(&post(node, "acquire", json!({"name": "other", "slots": 1, "holder": "a"})));
-    let claim = |slot| json!({"name": format!("gpu/{slot}"), "holder": "a", "ttl_ms": HOUR_MS, "instance": "9", "seq": "1"});
+    let claim = |slot| json!({"name": format!("gpu/{slot}"), "holder": "a", "ttl_ms": HOUR_MS, "instance": "9", "seq": "1", "manual": true});
     let tokens = (0..8).map(|slot| token(&post(node, "claim", claim(slot)))).collect();
     for id in 1..=count {
         let acquire =

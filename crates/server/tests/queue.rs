@@ -102,9 +102,10 @@ fn close_first_request(node: &Node) -> (String, Session) {
     (held, second)
 }
 
-/// Releases a grant of the lease `a`, and returns the next holder.
+/// Releases the grant of `h0` on the lease `a`, and returns the next holder.
 fn next_holder(node: &Node, token: &str) -> Value {
-    assert_eq!(node.post("/v1/release", &json!({"name": "a", "token": token}).to_string()).status, 200);
+    let release = json!({"name": "a", "token": token, "instance": "10"});
+    assert_eq!(node.post("/v1/release", &release.to_string()).status, 200);
     node.get("/v1/leases/default/a").json()["held"]["holder"].clone()
 }
 
@@ -260,7 +261,7 @@ fn check_distinguishes_current_stale_and_lost_tokens() {
     assert_eq!(check(&new).status, 200);
     let stale = check(&old);
     assert_eq!((stale.problem().1.as_str(), &stale.json()["error"]["token"]), ("stale_token", &json!(new)));
-    assert_eq!(check("999").problem().1, "lost");
+    assert_eq!(check(&i64::MAX.to_string()).problem().1, "lost");
     assert_eq!(check("x").status, 400);
 }
 

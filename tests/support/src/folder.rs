@@ -123,6 +123,14 @@ impl Member {
         token(&done(self.command(&format!("claim {name} --holder first --ttl 10m"))))
     }
 
+    /// Expects that new grants are paused, and ends the pause.
+    #[track_caller]
+    pub fn resume_grants(&self) {
+        let refusal = exits(1, self.command("claim paused --holder first"));
+        assert!(refusal.contains("resume-grants"), "{refusal}");
+        done(self.command("members resume-grants"));
+    }
+
     #[track_caller]
     pub fn json(&self, line: &str) -> Value {
         serde_json::from_str(&done(self.command(&format!("{line} --json")))).unwrap()

@@ -51,7 +51,8 @@ def mixed_counts(terms: list[Term]) -> list[str]:
     return [
         f"{one} ran beside {other}"
         for one, other in itertools.combinations(terms, 2)
-        if one.count != other.count and max(one.start, other.start) + 0.001 < min(one.end, other.end)
+        if one.count != other.count
+        and max(one.start, other.start) + 0.001 < min(one.end, other.end)
     ]
 
 

@@ -184,15 +184,12 @@ def test_poll_of_a_reader_is_not_remembered(stack: contextlib.ExitStack) -> None
     stack.callback(cluster.kill)
     for pool, token in (("billing/read", reader), ("billing/worked", app)):
         member.ask("/v1/claim", {"name": f"{pool}/0", "holder": "a", "ttl_ms": 600_000})
-        callers.submit(
-            call,
-            app,
-            "POST",
-            "/v1/acquire",
-            {"name": pool, "holder": "b", "slots": 1, "timeout_ms": 120_000},
-        )
-        until("a waiter", lambda: member.ask(f"/v1/queue?name={pool}")["pool"]["total"])  # noqa: B023
-        call(token, "GET", f"/v1/shards?name={pool}&holder=b&slots=8")
+        for holder, slots in (("b", 1), ("c", 2)):
+            acquire = {"name": pool, "holder": holder, "slots": slots, "timeout_ms": 120_000}
+            callers.submit(call, app, "POST", "/v1/acquire", acquire)
+            queue = f"/v1/queue?name={pool}"
+            until("a waiter", lambda: member.ask(queue)["pool"]["total"] == slots)  # noqa: B023
+        call(token, "GET", f"/v1/shards?name={pool}&holder=b&slots=1")
     troubled = until("a report", lambda: member.ask("/v1/activity")["troubled_shards"], pause_min=1)
     assert [pool["name"] for pool in troubled] == ["billing/worked"]
 

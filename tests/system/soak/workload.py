@@ -45,10 +45,14 @@ def unique(prefix: str) -> str:
     return prefix + secrets.token_hex(8)
 
 
+#: Lets an operator release the grant.
+SCRIPT = {"manual": True}
+
+
 def claim(name: str, **fields: object) -> Json:
     """A claim by a new holder."""
     instance = str(1 + secrets.randbits(63))
-    return {"name": name, "holder": unique("h"), "instance": instance, "seq": "1", **fields}
+    return {"name": name, "holder": unique("h"), "instance": instance, "seq": "1"} | SCRIPT | fields
 
 
 def reference(grant: Json, **fields: object) -> Json:
@@ -108,7 +112,8 @@ class Client:
             await self.session.call("forget_job", {"name": job["name"]})
         claims = [
             claim(unique("job/")),
-            {"name": "nightly", "holder": "cron", "instance": "1", "seq": str(time.monotonic_ns())},
+            {"name": "nightly", "holder": "cron", "instance": "1", "seq": str(time.monotonic_ns())}
+            | SCRIPT,
         ]
         grants = await self.session.bulk("claim", claims)
         for grant in grants:

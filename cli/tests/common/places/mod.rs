@@ -12,7 +12,8 @@ use waiter::Waiter;
 fn hold(cluster: &Cluster, seq: u64) -> Value {
     let claim =
         json!({"name": "a", "holder": "h", "instance": "99", "seq": seq.to_string(), "ttl_ms": 600_000});
-    json!({"name": "a", "token": token(&cluster.post(cluster.leader(), "/v1/claim", &claim).json())})
+    let token = token(&cluster.post(cluster.leader(), "/v1/claim", &claim).json());
+    json!({"name": "a", "token": token, "instance": "99"})
 }
 
 /// Stops a member, and reads the responses with which it sends its waiters away.

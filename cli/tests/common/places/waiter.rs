@@ -81,7 +81,8 @@ impl Waiter {
     /// Waits for the grant, releases it, and returns its token.
     pub(crate) fn take_turn(&mut self, cluster: &Cluster) -> u64 {
         let token = token(&self.response());
-        cluster.post(self.member, "/v1/release", &json!({"name": "a", "token": token}));
+        let release = json!({"name": "a", "token": token, "instance": self.number.to_string()});
+        cluster.post(self.member, "/v1/release", &release);
         token.parse().unwrap()
     }
 }

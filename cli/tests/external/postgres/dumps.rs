@@ -48,6 +48,7 @@ fn servers_write_nothing_until_a_restore_has_finished() {
     assert_eq!(rows(), dumped);
 
     restore("post-data");
+    servers[1].resume_grants();
     assert!(servers[1].claim("new") > lost);
     for server in &servers {
         assert_eq!((server.held("kept"), server.held("lost")), (Some(kept), None));

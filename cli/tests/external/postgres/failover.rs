@@ -97,6 +97,7 @@ fn promotion_of_a_synchronous_standby_loses_no_lease() {
 
     primary.crash().unwrap();
     standby.promote().unwrap();
+    second.resume_grants();
     assert!(second.claim("b") > held);
     assert_eq!((first.held("a"), second.held("a")), (Some(held), Some(held)));
     until("the new primary lists both leases", || {
@@ -125,6 +126,7 @@ fn promotion_that_loses_commits_keeps_fencing_and_revocation() {
     primary.crash().unwrap();
     standby.restart().unwrap();
     standby.promote().unwrap();
+    server.resume_grants();
     assert!(server.claim("new") > lost);
     assert_eq!((server.held("kept"), server.held("lost")), (Some(kept), None));
     done(server.command(&format!("token revoke {id}")));

@@ -11,6 +11,7 @@ use crate::common::steps::killed_at_each_step;
 #[track_caller]
 fn assert_restored(server: &Member, name: &str) {
     assert_eq!(server.json(&format!("get {name}"))["last_end"]["why"], "restored");
+    server.resume_grants();
     exits(1, server.command(&format!("claim {name} --holder other")));
 }
 

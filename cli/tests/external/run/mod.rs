@@ -76,11 +76,12 @@ fn ignoring_sigterm_or_calling_setsid_does_not_escape() {
     let (first, other) = two(&node, &journal, &script);
     first.signal(Signal::SIGSTOP);
     until("the other runs", || journal.tokens().len() > 1);
+    let first_token = journal.tokens()[0];
     until("it has written for a while", || {
-        journal.entries().iter().filter(|(token, _)| *token == 2).count() > 100
+        journal.entries().iter().filter(|(token, _)| *token > first_token).count() > 100
     });
     journal.assert_no_overlap();
-    assert_eq!(journal.tokens(), [1, 2]);
+    assert_eq!(journal.tokens(), [first_token, first_token + 1]);
     drop((first, other));
 }
 

@@ -2,14 +2,15 @@
 
 use support::{Server, until};
 
-use crate::common::locks::{is_free, json, start, words};
+use crate::common::locks::{is_free, json, next_token, start, token_of, words};
 
 #[test]
 fn command_can_change_its_value() {
     let node = Server::start();
     let script = "$T extend job --token $TENURE_TOKEN --value 'phase 2' >&2; $T get job | cut -f6-";
+    let token = next_token(&node);
     assert_eq!(start(&node, "job --value one", script).ends_as("succeeded", 0).output(), "phase 2");
-    assert_eq!(json(&node, "extend job --token 1 --value late", 1)["error"]["code"], "lost");
+    assert_eq!(json(&node, &format!("extend job --token {token} --value late"), 1)["error"]["code"], "lost");
     assert!(is_free(&node, "job"));
 }
 
@@ -18,7 +19,7 @@ fn age_survives_an_extend_and_is_an_optional_column() {
     let node = Server::start();
     json(&node, "claim a --ttl 1h", 0);
     until("it ages", || json(&node, "get a", 0)["held"]["held_for_ms"].as_u64() > Some(1_000));
-    json(&node, "extend a --token 1", 0);
+    json(&node, &format!("extend a --token {}", token_of(&node, "a")), 0);
     assert!(json(&node, "list", 0)[0]["held"]["held_for_ms"].as_u64() > Some(900));
     for line in ["get a", "list"] {
         assert_eq!(node.done(&words(line)).split('\t').count(), 6);
@@ -31,13 +32,14 @@ fn age_survives_an_extend_and_is_an_optional_column() {
 fn only_revoke_now_ends_a_cooldown() {
     let node = Server::start();
     json(&node, "claim a", 0);
-    json(&node, "release a --token 1 --cooldown 100h", 0);
+    let token = token_of(&node, "a");
+    json(&node, &format!("release a --token {token} --cooldown 100h"), 0);
     assert!(node.fails(&words("revoke a"), 1).contains("--now"));
     assert!(node.fails(&words("revoke a --now --heir h"), 1).contains("--heir"));
     for line in ["claim a", "acquire a"] {
         assert_eq!(json(&node, line, 1)["error"]["code"], "cooldown");
     }
-    assert_eq!(json(&node, "revoke a --now", 0)["token"], "1");
+    assert_eq!(json(&node, "revoke a --now", 0)["token"], token.to_string());
     json(&node, "claim a", 0);
 }
 
@@ -60,6 +62,7 @@ fn revoke_now_frees_one_restored_lease() {
     old.done(&["backup", &backup]);
     old.done(&["restore", &backup, "--data", &data, "--allow-volatile-data"]);
     let node = Server::start_in(folder);
+    json(&node, "members resume-grants", 0);
     json(&node, "revoke a --now", 0);
     json(&node, "claim a", 0);
     assert_eq!(json(&node, "claim b/for/v1", 1)["error"]["code"], "cooldown");

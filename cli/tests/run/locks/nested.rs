@@ -2,7 +2,7 @@
 
 use support::{Server, until};
 
-use crate::common::locks::{JOB, finish, holder, is_free, json, start, waiter, words};
+use crate::common::locks::{JOB, finish, holder, is_free, json, next_token, start, waiter, words};
 use crate::common::runs::{Journal, RunProcess};
 
 #[test]
@@ -36,8 +36,9 @@ fn same_name_in_another_namespace_or_cluster_is_not_nested() {
 fn reuse_goes_on_under_the_same_token_and_releases_nothing() {
     let node = Server::start();
     let script = "$T run b -- $T run --reuse a -- sh -c 'echo $TENURE_LEASE $TENURE_TOKEN; exit 7'; \
-                  echo $?; $T check a 1 >/dev/null";
-    assert_eq!(start(&node, "--reuse a", script).ends_as("succeeded", 0).output(), "a 1\n7");
+                  echo $?; $T check a $TENURE_TOKEN >/dev/null";
+    let token = next_token(&node);
+    assert_eq!(start(&node, "--reuse a", script).ends_as("succeeded", 0).output(), format!("a {token}\n7"));
     assert!(is_free(&node, "a"));
 }
 
@@ -45,7 +46,9 @@ fn reuse_goes_on_under_the_same_token_and_releases_nothing() {
 fn reuse_acquires_only_the_missing_leases() {
     let node = Server::start();
     let script = "$T run --reuse c a b -- sh -c 'echo $TENURE_TOKENS'; $T list | cut -f1";
-    assert_eq!(start(&node, "a", script).ends_as("succeeded", 0).output(), "2 1 3\na");
+    let a = next_token(&node);
+    let output = format!("{} {a} {}\na", a + 1, a + 2);
+    assert_eq!(start(&node, "a", script).ends_as("succeeded", 0).output(), output);
     let script = "$T run --reuse --slots 2 gpu -- printenv TENURE_SLOT; $T run x -- printenv TENURE_SLOT";
     assert_eq!(start(&node, "--slots 2 gpu", script).ends_as("failed", 1).output(), "0");
 }
@@ -71,13 +74,14 @@ fn reusing_command_ends_with_the_outer_lease() {
 #[test]
 fn inherited_environment_outside_the_tree_waits_in_line() {
     let node = Server::start();
+    let token = next_token(&node);
     let outer = start(&node, "--holder outer a", &JOB.replace("$TENURE_LEASE", "\"$TENURE_HELD\""));
-    until("it runs", || outer.stdout().contains("\ta\t1\t"));
+    until("it runs", || outer.stdout().contains(&format!("\ta\t{token}\t")));
     let mut command = node.command(&words("run --json --reuse a -- printenv TENURE_TOKEN"));
     let outsider = RunProcess::of(command.env("TENURE_HELD", outer.stdout()));
-    until("it waits", || outsider.stderr().contains("held by \"outer\" under token 1 for "));
+    until("it waits", || outsider.stderr().contains(&format!("held by \"outer\" under token {token} for ")));
     finish(outer);
-    assert_eq!(outsider.ends_as("succeeded", 0).output(), "2");
+    assert_eq!(outsider.ends_as("succeeded", 0).output(), (token + 1).to_string());
 }
 
 #[test]

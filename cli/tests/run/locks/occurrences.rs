@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use support::{PATIENCE, Server, until};
 use tenure_client::{Acquire, OnceOptions, Options, Session};
 
-use crate::common::locks::{finish, holder, is_free, json, start, waiter};
+use crate::common::locks::{finish, holder, is_free, json, start, token_of, waiter};
 use crate::common::runs::RunProcess;
 
 const V1: &str = "--once-for v1 job";
@@ -124,7 +124,7 @@ fn invalid_occurrence_starts_no_job() {
 fn cooldown_of_the_name_is_an_error() {
     let node = Server::start();
     json(&node, "claim job", 0);
-    json(&node, "release job --token 1 --cooldown 1h", 0);
+    json(&node, &format!("release job --token {} --cooldown 1h", token_of(&node, "job")), 0);
     let ended = start(&node, V1, "echo ran").ends_as("conflict", 1);
     assert!(
         ended.stderr.contains("was released with a cooldown") && ended.output().is_empty(),

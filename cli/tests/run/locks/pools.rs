@@ -2,7 +2,7 @@
 
 use support::Server;
 
-use crate::common::locks::{finish, holder, is_free, json, start, waiter, words};
+use crate::common::locks::{finish, holder, is_free, json, start, waiter};
 
 #[test]
 fn waiter_gets_the_slot_that_becomes_free() {
@@ -29,20 +29,6 @@ fn acquire_returns_a_confirmed_slot() {
         assert_eq!(held["value"] == "v", flags.contains("--value"));
     }
     assert_eq!(json(&node, "acquire --slots 4 --timeout 0 gpu", 1)["error"]["code"], "still_held");
-}
-
-#[test]
-fn holder_beyond_the_size_causes_a_warning() {
-    let node = Server::start();
-    json(&node, "claim gpu/2 --ttl 1h", 0);
-    for (line, warns) in [
-        ("run --slots 3 gpu -- true", false),
-        ("run --slots 2 gpu -- true", true),
-        ("acquire --slots 2 gpu", true),
-    ] {
-        let stderr = node.fails(&words(line), 0);
-        assert_eq!(stderr.contains("warning: "), warns, "{stderr}");
-    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use support::{Server, until};
 
-use crate::common::locks::{holder, is_free, json, start, words};
+use crate::common::locks::{holder, is_free, json, next_token, start, words};
 
 #[test]
 fn conflict_exit_code_applies_only_to_conflicts() {
@@ -52,11 +52,13 @@ fn report_file_leaves_stdout_to_the_command() {
     let node = Server::start();
     let folder = tempfile::tempdir().expect("a temporary folder");
     let file = folder.path().join("report").display().to_string();
+    let token = next_token(&node).to_string();
     assert_eq!(node.done(&["run", "job", "--holder", "h", "--report", &file, "--", "echo", "ran"]), "ran\n");
     let report: Value = serde_json::from_slice(&std::fs::read(&file).expect("a file")).expect("JSON");
-    let lease =
-        r#"{"namespace":"default","name":"job","holder":"h","token":"1","reused":false,"released":true}"#;
-    assert_eq!(report["leases"][0], lease.parse::<Value>().expect("JSON"));
+    let lease = serde_json::json!({
+        "namespace": "default", "name": "job", "holder": "h", "token": token, "reused": false, "released": true
+    });
+    assert_eq!(report["leases"][0], lease);
     assert_eq!(report["command_exit_code"], 0);
     assert!(
         node.fails(&["run", "job", "--report", &format!("{file}/x"), "--", "true"], 2).contains("--report")

@@ -3,14 +3,16 @@
 use nix::sys::signal::Signal;
 use support::{Server, until};
 
-use crate::common::locks::{finish, holder, is_free, json, start, waiter};
+use crate::common::locks::{finish, holder, is_free, json, next_token, start, waiter};
 
 #[test]
 fn claim_takes_all_or_none() {
     let node = Server::start();
+    let first = next_token(&node);
+    let [c, b] = [first, first + 1].map(|token| token.to_string());
     for _retry in 0..2 {
         let grants = &json(&node, "claim c b --holder h --instance 5 --seq 1 --ttl 1h", 0)["grants"];
-        assert_eq!([&grants[0]["name"], &grants[0]["token"], &grants[1]["token"]], ["c", "1", "2"]);
+        assert_eq!([&grants[0]["name"], &grants[0]["token"], &grants[1]["token"]], ["c", &c, &b]);
     }
     let error = &json(&node, "claim a b", 1)["error"];
     assert_eq!([&error["code"], &error["name"], &error["holder"]], ["held", "b", "h"]);

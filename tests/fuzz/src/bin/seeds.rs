@@ -118,7 +118,9 @@ fn batches() -> Result<[Batch; 3], Failure> {
             instance: Instance(5),
             seq: Seq(6),
             ttl: Ttl::from_millis(ttl),
-            value: Some(Value::parse("v")?), options: lease::GrantOptions::default() }))
+            value: Some(Value::parse("v")?),
+            options: lease::GrantOptions::default(),
+        }))
     };
     let why = Reason::parse("repair")?;
     let pin = Command::Pin { key: key("c")?, entity: Entity::parse("machine-0")?, why: why.clone() };

@@ -56,7 +56,8 @@ fn h9_believers_with_two_sizes() {
 
 #[test]
 fn h9_caller_with_another_size_waits_beside_a_free_slot() {
-    let script = format!("{SLOT}\n 10 c2 slot p 1000 of 3 -> refused still_held @3010");
+    let script =
+        format!("{}\n 10 c2 slot p 1000 of 3 -> refused still_held @3010", SLOT.replace("1000", "9000"));
     good(Rule::H9Pools, &script);
     bad(Rule::H9Pools, &script.replace("of 3", "of 2"), 10, 3010);
 }

@@ -74,6 +74,7 @@ fn another_size_blocks_nobody_and_is_served_after_the_old_one() {
     let mut rig = full();
     rig.join_pool(1, claim("new", 1, 1), PoolRequest { slots: 5, ..TWO });
     rig.join_pool(2, claim("old", 1, 1), TWO);
+    assert!(rig.turns().is_empty());
     rig.finish("a/0", 0);
     rig.finish("a/1", 0);
     assert_eq!(rig.turns(), ["old"], "no slot is held, but the old size waits");

@@ -2,6 +2,7 @@
 //! prints its leases and tokens, and then echoes its input, so each echo proves the belief.
 
 use std::io::{self, BufRead as _, Write as _};
+use std::path::Path;
 
 use torture::history::{Answer, ClientKind};
 
@@ -10,10 +11,14 @@ use super::processes::{Process, Processes};
 
 /// Prints `NAME… TOKEN…` on one line.
 const COMMAND: &str = "echo $TENURE_LEASES $TENURE_TOKENS; exec cat";
-/// The same for a job, which ends with a release with a cooldown. That is repeated in an outage,
-/// because `tenure run` would release without the cooldown. `$0` is the program.
-const JOB: &str = r#"echo $TENURE_LEASES $TENURE_TOKENS; cat
-    until "$0" release "$TENURE_LEASE" --token $TENURE_TOKEN --cooldown $1 >&2 || [ $? -lt 3 ]; do :; done"#;
+/// The same as a script that acquires a lease, and releases it with a cooldown, which a command of
+/// `tenure run` cannot. Each echo follows a check. The release is repeated in an outage.
+const JOB: &str = r#"tenure=$0 name=$1 cooldown=$2; shift 2
+    grant=$("$tenure" acquire "$name" "$@") || exit
+    token=${grant%%[!0-9]*}; echo "$name" $token
+    while read -r _ && "$tenure" check "$name" $token >/dev/null; do echo; done
+    exec >&2; cat >/dev/null
+    until "$tenure" release "$name" --token $token --cooldown $cooldown || [ $? -lt 3 ]; do :; done"#;
 /// The exit code of `tenure run` for a wrong command line.
 const EXIT_USAGE: i32 = 2;
 
@@ -30,18 +35,22 @@ impl Client for Runner<'_> {
 
     fn take(&self, request: &Request) -> io::Result<Taken<Process>> {
         let timeout = if request.mode == Mode::Try { 0 } else { request.timeout.as_millis() };
-        let mut command = self.0.command(&self.0.tenure);
-        command.args(["run", "--holder", &request.holder, "--ttl", &format!("{}ms", TTL.as_millis())]);
+        let is_script = request.mode == Mode::Once;
+        let mut command = self.0.command(if is_script { Path::new("sh") } else { &self.0.tenure });
+        if is_script {
+            command.args(["-c", JOB]).arg(&self.0.tenure).args(&request.names);
+            command.arg(format!("{}ms", COOLDOWN.as_millis()));
+        } else {
+            command.arg("run");
+        }
+        command.args(["--holder", &request.holder, "--ttl", &format!("{}ms", TTL.as_millis())]);
         command.args(["--timeout", &format!("{timeout}ms")]);
         command.args(request.value.iter().flat_map(|value| ["--value", value.as_str()]));
         if let Mode::Slot(slots) = request.mode {
             command.arg(format!("--slots={slots}"));
         }
-        command.args(&request.names).args(["--", "sh", "-c"]);
-        if request.mode == Mode::Once {
-            command.arg(JOB).arg(&self.0.tenure).arg(format!("{}ms", COOLDOWN.as_millis()));
-        } else {
-            command.arg(COMMAND);
+        if !is_script {
+            command.args(&request.names).args(["--", "sh", "-c", COMMAND]);
         }
         let mut process = self.0.spawn(ClientKind::Run, &mut command)?;
         let mut line = String::new();
