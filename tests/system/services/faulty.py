@@ -1,7 +1,7 @@
 """A service with the bug that its argument names. The suite must find each of them.
 
 overlap   on SIGTERM, it releases the lease while its work goes on
-token     it prints the same token in every term
+token     it prints its predecessor's token
 slow      on SIGTERM, it exits without a release
 """
 
@@ -18,8 +18,8 @@ async def main(bug: str) -> None:
     async with tenure.connect() as session:
         guard = await session.hold("billing/leader", ttl=5)
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
-        # Every real token is higher.
-        token = 1 if bug == "token" else guard.token
+        previous = (await session.get("billing/leader")).last_end
+        token = previous.token if bug == "token" and previous else guard.token
         print(f"leads with token {token}", flush=True)
         await terminated.wait()
         if bug == "overlap":
