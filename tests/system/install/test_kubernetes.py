@@ -66,7 +66,8 @@ class Prepare(Case):
         self.sh("tenure ca add keys; tenure ca switch keys")
         self.assertIn("delete pod tenure-2", self.sh("./prepare renew keys 2 2>&1"))
         self.assertLess({"tenure-2.peer.key", "tenure-2.server.key"}, set(self.sh(changed).split()))
-        self.sh("tenure ca retire keys --force; ./prepare renew keys 2")
+        self.sh("mv keys/operator former-operator; tenure ca retire keys --force")
+        self.sh("./prepare renew keys 2")
         for port in ("client", "peer"):
             self.assertEqual(self.sh(f"grep -c BEGIN keys/secret/{port}-ca.crt"), "1")
 

@@ -212,6 +212,7 @@ class Managed(Site):
             machine("\n".join(install.splitlines()[:2]))
         self.join(self.admin(FOUND.splitlines()[-1]))
         wait_for_voters(self.admin)
+        self.admin("tenure members resume-grants")
         self.assertGreater(int(self.admin("tenure claim late").split()[0]), before)
 
     def wait_for_renewals(self) -> None:
