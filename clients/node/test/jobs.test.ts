@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe } from "node:test";
-import { LeaseLostError, RefusedError, UsageError, connect } from "tenure-client";
+import { LeaseLostError, RefusedError, UsageError } from "tenure-client";
 import { LONG, start, testsOn, until } from "./servers.js";
 
 const servers = await start(1);
