@@ -50,8 +50,8 @@ pub(crate) async fn run(cluster: &Cluster) {
     });
     checker::record_check("a backup can be restored", restored.map(drop));
     cluster.start(member);
-    // The operator ends the pause once every old belief has ended.
-    sleep(GRANT_PAUSE).await;
+    // An operator who ends the pause early leaves only the restored grants to protect the locks.
+    sleep(with_rng(|it| if it.one_in(2) { GRANT_PAUSE } else { SECOND / 2 })).await;
     while let Some((_, handle)) = cluster.handle_of(member)
         && handle.peek(|table, _| table.pause_left().is_some())
     {
