@@ -38,7 +38,7 @@ impl Machine {
     }
 
     /// Leaves the release of a grant to its caller, even after the belief has ended, until
-    /// [`Input::Disown`](super::Input::Disown). A job needs this: a plain release by the session's
+    /// `Input::Disown`. A job needs this: a plain release by the session's
     /// cleanup would overtake its release with a cooldown.
     pub fn reserve(&mut self, namespace: &str, name: &str, token: u64, instance: Option<Instance>) {
         if let Some(lease) = self.leases.get_mut(&LeaseName::new(namespace, name, instance)) {
