@@ -44,6 +44,11 @@ impl LineRun {
         let pid = || fs::read_to_string(folder.path().join("pid")).ok()?.trim().parse().ok();
         until("the job runs", || pid().is_some());
         let job = Pid::from_raw(pid().unwrap());
+        // The shell starts the pipe's reader last. One that starts during a signal is a leftover.
+        let is_reader = |pid: &Pid| fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name == b"cat\n");
+        until("the pipe's reader runs", || {
+            !line.ends_with("| cat") || family(run.pid()).iter().any(is_reader)
+        });
         LineRun { run, folder, job }
     }
 
