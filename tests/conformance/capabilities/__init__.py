@@ -20,6 +20,7 @@ from . import (
     occurrences,
     reads,
     shards,
+    stopping,
 )
 
 __all__ = [
@@ -42,4 +43,5 @@ __all__ = [
     "occurrences",
     "reads",
     "shards",
+    "stopping",
 ]

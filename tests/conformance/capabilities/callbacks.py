@@ -1,4 +1,4 @@
-"""A close of the client while it runs the callback of a lock. Rust has no such call."""
+"""A close of the client while it runs the callback of a lock."""
 
 import time
 
@@ -20,8 +20,8 @@ async def start_callbacks(trial: Trial, client: Caller, linger_ms: int) -> dict[
     return calls
 
 
-# A close of `tenure.sync` or in Java waits for the lock of another thread without cancelling it.
-@row("close", except_for=["rust", "python-sync", "java"])
+# A close of `tenure.sync` first waits for the lock of another thread.
+@row("close", except_for=["python-sync"])
 async def close_cancels_a_callback_and_releases_after_it(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
     calls = await start_callbacks(trial, client, LINGER_MS)
@@ -33,7 +33,7 @@ async def close_cancels_a_callback_and_releases_after_it(trial: Trial) -> None:
         assert await trial.home.why_ended(lease, await started(call)) == "released"
 
 
-@row("close", except_for=["rust"])
+@row("close")
 async def close_does_not_free_the_lease_of_a_slow_callback(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
     calls = await start_callbacks(trial, client, LONG_TTL_MS)

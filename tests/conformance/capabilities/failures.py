@@ -74,14 +74,13 @@ async def overdue_cron(api: Api, name: str) -> str:
 @row("lead")
 async def each_failure_of_work_is_logged_once(trial: Trial) -> None:
     client = await trial.new_client(trial.home.endpoint)
-    final, restarted, job = (f"{trial.name}/{kind}" for kind in ("final", "restarted", "job"))
-    await client.ask("lead", name=final, fail=True).response
+    restarted, job = (f"{trial.name}/{kind}" for kind in ("restarted", "job"))
     await started(client.ask("lead", name=restarted, fail=True, restart_after_ms=LONG_TTL_MS))
     cron = await overdue_cron(trial.home, f"{job}/0")
     await started(client.ask("schedules", name=job, count=1, cron=cron, fail=True))
     # The cause may follow in a stack trace.
-    await until(lambda: len(warnings(client, CAUSE)) >= 3)
-    for name in (final, restarted, job):
+    await until(lambda: len(warnings(client, CAUSE)) >= 2)
+    for name in (restarted, job):
         await expect_warning(client, name, "failed")
 
 

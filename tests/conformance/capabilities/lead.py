@@ -74,9 +74,9 @@ async def lead_waits_for_a_cooldown(trial: Trial) -> None:
 
 
 @row("lead")
-async def failed_work_releases_and_ends_the_call(trial: Trial) -> None:
-    lead = trial.client.ask("lead", fail=True)
-    assert (await lead.response).get("error") == "work"
+async def work_that_returns_releases_and_ends_the_call(trial: Trial) -> None:
+    lead = trial.client.ask("lead", returns=True)
+    success(await lead.response)
     [token] = [event["started"] for event in lead.events if "started" in event]
     assert await trial.home.why_ended(trial.name, token) == "released"
 
