@@ -30,12 +30,13 @@ type Client struct {
 	cleanup      context.Context // ends when Close stops waiting for releases
 	stopCleanup  context.CancelFunc
 	mu           sync.Mutex     // orders the ends of these contexts with additions to the groups below
-	finishers    sync.WaitGroup // jobs with WithFinishWithin, until their end or cancellation
+	finishers    sync.WaitGroup // work that gets time to finish, until its end or cancellation
 	works        sync.WaitGroup // terms whose work runs, and calls of Do and of jobs
 	tasks        sync.WaitGroup // calls, leases and cleanups
 	overruns     sync.WaitGroup // leases whose work outlasts Close; only tasks add to it
 	chores       chores
 	heldSlots    sync.Map // the grantID of each slot that a Lease has, until its release
+	stopping     sync.Map // the *supervisor of each work that was cancelled, until it returns
 
 	shutdownBudget shutdownBudget
 	scheduleTurns  chan struct{} // has an element for each turn in use; see awaitTurn
@@ -121,9 +122,10 @@ func newClient(cluster *cluster) *Client {
 // for its own release. Stop the work under the leases first.
 //
 // Before that, Close cancels each job and the work of each [Client.Do], [Election.Lead] and
-// [Client.Shards], and waits up to 3 s for them. If one still runs then, its leases count as lost, but
-// the client extends them until it returns, so that no successor overlaps it. That also applies to a
-// work that calls Close itself. A job with [WithFinishWithin] first gets that time to finish.
+// [Client.Shards], and waits up to 3 s for them. If one still runs then, its leases count as lost,
+// but the client extends them until it returns, so that no successor overlaps it. That also applies
+// to a work that calls Close itself. A job with [WithFinishWithin], or a call with [WithEvery],
+// first gets its time to finish.
 func (c *Client) Close() error {
 	c.endWorks()
 	c.mu.Lock()

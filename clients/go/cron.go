@@ -17,16 +17,14 @@ import (
 type ScheduledJob func(ctx context.Context, lease *Lease, key string, scheduledAt time.Time) error
 
 // Schedule runs a job at the times of a cron expression such as "0 3 * * *", in a zone such as
-// "Europe/London". Each occurrence runs on one of the callers, as with [Client.OnceFor]. The default
-// stop margin is a fifth of the ttl. See also [WithMaxTime], [WithCatchUp], [WithAttempts] and
-// [WithReportMessages].
+// "Europe/London". Each occurrence runs on one of the callers, as with [Client.OnceFor]. See also
+// [WithMaxTime], [WithCatchUp], [WithAttempts] and [WithReportMessages].
 //
 // When ctx ends or the client closes, Schedule cancels the job, waits for it, releases the leases,
 // and returns nil. [WithFinishWithin] delays that cancellation.
 //
-// Schedule logs a failed run or an outage, and continues. The job runs on the caller's goroutine, so
-// a panic or [runtime.Goexit] reaches the caller, after Schedule has reported and logged it.
-// Schedule fails as [Election.Lead] does.
+// Schedule logs an outage, or a run that has failed or panicked, and continues. It fails as
+// [Election.Lead] does.
 func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job ScheduledJob, opts ...Option) error {
 	s := &scheduler{client: c, name: name, job: job, query: c.query("name", name)}
 	opts = plus(opts, func(o *options) { o.scheduler = s })
@@ -40,7 +38,7 @@ func (c *Client) Schedule(ctx context.Context, name, cron, zone string, job Sche
 	if err := o.validateForSchedule(); err != nil {
 		return err
 	}
-	s.opts = append([]Option{WithStopMargin(o.ttl / 5)}, opts...)
+	s.opts = opts
 	s.query.Set("cron", cron)
 	s.query.Set("zone", zone)
 	s.query.Set("repeat", "true")
@@ -140,21 +138,13 @@ func (s *scheduler) run(ctx context.Context, step scheduleStep, endTurn func()) 
 		WithTimeout(step.Timeout.Duration()),
 		func(o *options) { o.cron, o.zone, o.isService = step.Cron, step.Zone, true },
 	}, s.opts...)
-	hasReturned := false
-	defer func() {
-		if !hasReturned {
-			s.client.log.Error("tenure: a schedule has ended, because its job has panicked or called runtime.Goexit",
-				"job", s.name, "occurrence", step.Due.Key)
-		}
-	}()
 	result, err := s.client.OnceFor(ctx, s.name, step.Due.Key, job, opts...)
-	hasReturned = true
 	if !result.Ran && fatalError(err) != nil {
 		return err
 	}
 	// A job can also return the ErrClosed of another client.
-	isClose := s.client.working.Err() != nil && jobErrorIs(err, ErrClosed)
-	isShutdown := isClose || ctx.Err() != nil && jobErrorIs(err, ctx.Err())
+	isClose := s.client.working.Err() != nil && workErrorIs(err, ErrClosed)
+	isShutdown := isClose || ctx.Err() != nil && workErrorIs(err, ctx.Err())
 	if err != nil && err != errSkipped && !isShutdown {
 		s.client.log.Warn("tenure: a scheduled run has failed", "job", s.name, "occurrence", result.Key, "error", err)
 	}

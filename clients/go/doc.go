@@ -6,7 +6,7 @@
 //	}
 //	defer client.Close()
 //	return client.Do(ctx, "db/migrate", func(ctx context.Context, lease *tenure.Lease) error {
-//		return migrate(ctx, lease.Token()) // ctx is cancelled if the lease is lost
+//		return migrate(ctx, lease.Token()) // ctx is cancelled before the lease is lost
 //	})
 //
 // The client extends each [Lease] in the background. If no extend succeeds in time, the client
@@ -16,16 +16,17 @@
 //
 // [Election.Lead] runs work on one replica of a service at a time:
 //
-//	election := tenure.NewElection(client, "billing/leader", tenure.WithRestartAfter(5*time.Second))
-//	return election.Lead(ctx, serve)
+//	return tenure.NewElection(client, "billing/leader").Lead(ctx, serve)
 //
 // [Client.Shards] spreads numbered shards evenly over the replicas:
 //
-//	return client.Shards(ctx, "billing/outbox", 256, relay)
+//	return client.Shards(ctx, "billing/outbox", 256, relay, tenure.WithEvery(time.Second))
 //
 // [Client.Schedule] runs each occurrence of a job on one of the replicas:
 //
 //	return client.Schedule(ctx, "nightly", "0 3 * * *", "Europe/London", backUp, tenure.WithAttempts(4))
+//
+// [Client.Health] is for the liveness probe of such a service.
 //
 // Package tenure/tenuretest helps to test such programs.
 //

@@ -88,8 +88,8 @@ func (e *Election) Proclaim(ctx context.Context, value string) error {
 // only cancels the work. Lead then releases the lease when the work has ended, and campaigns again.
 func (e *Election) Resign(ctx context.Context) error {
 	if state := e.lead.Load(); state != nil && state.isRunning {
-		if state.resign != nil {
-			state.resign()
+		if state.term != nil {
+			state.term.stop(errResigned)
 		}
 		return nil
 	}

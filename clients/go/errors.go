@@ -29,8 +29,8 @@ var (
 	ErrLost = errors.New("tenure: the lease is lost")
 	// ErrReleased is the cause of a lease's context after Unlock or Transfer.
 	ErrReleased = errors.New("tenure: the lease was released")
-	// ErrRevoked is the cause of the work's context when [Election.Lead] or [Client.Shards] learns
-	// of a revoke.
+	// ErrRevoked is the cause of a work's context when the client learns of a revoke. In
+	// [Client.Do] and in jobs, a [LostError] wraps it.
 	ErrRevoked = errors.New("tenure: the lease was revoked")
 	// ErrTimedOut matches the error of a job that [WithMaxTime] has cancelled, and its context's cause.
 	ErrTimedOut = errors.New("tenure: the job has timed out")
@@ -74,7 +74,8 @@ func (e *Error) Is(target error) bool {
 // Unwrap returns the network error or the context's error, if there was one.
 func (e *Error) Unwrap() error { return e.cause }
 
-// LostError says why a lease ended before its holder released it.
+// LostError says why a lease ended before its holder released it, or why its work was cancelled
+// shortly before that.
 type LostError struct {
 	Name  string
 	Token uint64

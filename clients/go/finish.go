@@ -1,6 +1,7 @@
 package tenure
 
-// This file lets a job with WithFinishWithin outlast the start of a shutdown.
+// This file lets a job with WithFinishWithin, or a call with WithEvery, outlast the start of a
+// planned stop.
 
 import (
 	"context"
@@ -8,25 +9,24 @@ import (
 	"time"
 )
 
-// finisherKey finds out whether a context is derived from that of such a job.
+// finisherKey finds out whether a context is derived from that of such a work.
 type finisherKey struct{ client *Client }
 
-// allowFinish delays the cancellation of the call's job. Close waits for that cancellation, or for
-// the call of end.
-func (c *Client) allowFinish(call *jobCall, delay time.Duration) (end func()) {
+// allowFinish returns a context that ends this long after parent. Close waits for that, or for the
+// call of end.
+func (c *Client) allowFinish(parent context.Context, delay time.Duration) (_ context.Context, end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if delay == 0 || c.working.Err() != nil {
-		return func() {}
+		return parent, func() {}
 	}
-	running, cancel := context.WithCancelCause(context.WithoutCancel(call.ctx))
-	call.running = context.WithValue(running, finisherKey{c}, true)
+	running, cancel := context.WithCancelCause(context.WithoutCancel(parent))
 	c.finishers.Add(1)
 	context.AfterFunc(running, c.finishers.Done)
-	context.AfterFunc(call.ctx, func() {
-		cause := context.Cause(call.ctx)
-		if errors.Is(cause, ErrRevoked) || errors.Is(cause, ErrLost) && !errors.Is(cause, ErrClosed) {
-			cancel(cause) // Schedule runs under another lease, whose end is no shutdown.
+	stop := context.AfterFunc(parent, func() {
+		cause := context.Cause(parent)
+		if !isPlanned(cause) {
+			cancel(cause)
 		}
 		select {
 		case <-time.After(delay):
@@ -34,10 +34,19 @@ func (c *Client) allowFinish(call *jobCall, delay time.Duration) (end func()) {
 		case <-running.Done():
 		}
 	})
-	return func() { cancel(nil) }
+	return context.WithValue(running, finisherKey{c}, true), func() {
+		stop()
+		cancel(nil)
+	}
 }
 
-// workingFor returns the context with which Close cancels this caller's work. A job could not finish
+// isPlanned is false if the cause of a stop puts a lease at risk, such as one that encloses the call.
+func isPlanned(cause error) bool {
+	isLoss := errors.Is(cause, ErrLost) && !errors.Is(cause, ErrClosed)
+	return !isLoss && !errors.Is(cause, ErrRevoked) && !errors.Is(cause, ErrOtherCluster)
+}
+
+// workingFor returns the context with which Close cancels this caller's work. It could not finish
 // if Close cancelled its nested calls of Do or OnceFor.
 func (c *Client) workingFor(caller context.Context) context.Context {
 	if caller.Value(finisherKey{c}) != nil {

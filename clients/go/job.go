@@ -8,8 +8,8 @@ import (
 	"fmt"
 )
 
-// run runs the job. It also calls finish if the job panics.
-func (r *jobRun) run(call *jobCall, job Job) (err error) {
+// run runs the job, and releases its leases.
+func (r *jobRun) run(call *jobCall, job Job) error {
 	leases := []*Lease{r.lease}
 	if !r.atMostOnce {
 		leases = append(leases, r.marker)
@@ -19,14 +19,11 @@ func (r *jobRun) run(call *jobCall, job Job) (err error) {
 		r.client.log.Warn("tenure: a job has reached its time limit; its leases stay held until it returns",
 			"job", r.name, "occurrence", r.key, "limit", r.maxTime)
 	}
-	defer func() {
-		if unrecorded := r.finish(call); unrecorded != nil {
-			err = errors.Join(err, unrecorded)
-		}
-		r.warnOfOverrun(call.jobEnd)
-	}()
 	work := func(ctx context.Context, lease *Lease) error { return job(ctx, lease, r.key) }
-	return call.execute(work, leases...)
+	err := call.execute(work, leases...)
+	err = withCause(err, r.finish(call))
+	r.warnOfOverrun(call.jobEnd)
+	return err
 }
 
 // followMarker passes a revoke or the loss of the marker on to the lease that the job sees. The
@@ -55,7 +52,7 @@ func (r *jobRun) releaseMarker(call *jobCall) error {
 	if call.counts(r.options) {
 		how = handover{cooldown: r.cooldown, caller: call.running}
 	}
-	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
+	// Wait for the release, because a cancelled ctx may be about to end the process.
 	if err := r.marker.giveUp(context.Background(), how); err != nil && how.cooldown != 0 {
 		return fmt.Errorf("tenure: the job has run, but occurrence %q may run again, "+
 			"because the cluster has not confirmed it as done: %w", r.key, err)

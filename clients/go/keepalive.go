@@ -63,6 +63,7 @@ func (l *Lease) keepAlive() {
 			clock.SleepUntil(ctx, min(due, b.safeUntil))
 			continue
 		}
+		l.endFresh()
 		r := l.claimant.extendRequest(b.safeUntil, nil)
 		r.onFault = l.noteFailure
 		l.mu.Lock()

@@ -37,18 +37,21 @@ func init() {
 		testClusters.Store(cluster, sharedNamespace)
 		return func() { testClusters.Delete(cluster) }
 	}
-	kit.NewLease = func(name string, token uint64) (any, func(), func(string)) {
-		l := newFakeLease(name, token)
+	kit.NewLease = func(name string, slot *int, token uint64) (any, func(), func(string)) {
+		if slot != nil {
+			name = slotName(name, *slot)
+		}
+		l := newFakeLease(reply{Name: name, Slot: slot, Token: token})
 		return l, func() { l.noteEnd(&End{Token: token, Why: "revoked"}) }, l.noteRevoke
 	}
 	kit.NewGroup = func(leases any) any { return newGroup(context.Background(), leases.(map[string]*Lease)) }
 }
 
-func newFakeLease(name string, token uint64) *Lease {
+func newFakeLease(grant reply) *Lease {
 	holder := "tenuretest"
 	c := &claimant{
 		options: options{holder: &holder}, client: &Client{open: context.Background()},
-		grant: reply{Name: name, Token: token},
+		grant: grant,
 	}
 	l := newLease(context.Background(), c, belief{safeUntil: clock.Now() + ttlMax})
 	close(l.settled)

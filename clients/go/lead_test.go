@@ -118,7 +118,7 @@ func TestCloseReleasesATermOnlyAfterItsWork(t *testing.T) {
 	check(f.Check(ctx, "a", term.Token()))
 }
 
-func TestLeadWaitsOutACooldownAndReturnsTheErrorOfItsWork(t *testing.T) {
+func TestLeadWaitsOutACooldownAndOutlastsAFailureOfItsWork(t *testing.T) {
 	f := setUp(t)
 	lease := must(f.Lock(ctx, "a", longTTL))
 	c := lead(t, f.Client, longTTL)
@@ -126,28 +126,21 @@ func TestLeadWaitsOutACooldownAndReturnsTheErrorOfItsWork(t *testing.T) {
 	equal(t, c.Health(), tenure.Health{Healthy: true})
 	check(lease.UnlockWithCooldown(ctx, time.Second))
 	receive(t, c.terms)
-	broken := errors.New("broken")
-	c.finish <- broken
-	is(t, receive(t, c.result), broken)
-	equal(t, c.Health().Healthy, false)
+	failedAt := time.Now()
+	c.finish <- errBroken
+	select {
+	case err := <-c.result:
+		t.Fatalf("Lead has returned %v", err)
+	case <-c.terms:
+		equal(t, time.Since(failedAt) > 4900*time.Millisecond, true)
+	}
+	c.finish <- nil
+	check(receive(t, c.result))
 	equal(t, must(f.Get(ctx, "a")).Held, nil)
 
-	is(t, receive(t, lead(t, f.Client, tenure.WithTTL(500*time.Millisecond)).result), tenure.ErrInvalid)
-}
-
-// The test is not parallel, because it advances the clock of the process.
-func TestWorkThatOutlivesItsLeaseIsUnhealthy(t *testing.T) {
-	f := shared.connect(t)
-	c := lead(t, f.Client, longTTL)
-	term := receive(t, c.terms)
-	suspend(90 * time.Minute)
-	equal(t, c.Health(), tenure.Health{Healthy: true})
-	suspend(time.Hour)
+	c = lead(t, f.Client, tenure.WithTTL(500*time.Millisecond))
+	is(t, receive(t, c.result), tenure.ErrInvalid)
 	equal(t, c.Health().Healthy, false)
-	check(f.Check(ctx, "a", term.Token())) // The client has not released it.
-	c.finish <- nil
-	receive(t, c.terms)
-	equal(t, c.Health(), tenure.Health{Healthy: true, Leading: true})
 }
 
 // The test is not parallel, because it advances the clock of the process.
@@ -206,9 +199,8 @@ func TestLeadCampaignsAgainIfARevokedWorkUnlocks(t *testing.T) {
 	case second := <-c.terms:
 		check(second.Unlock(ctx)) // Without a revoke, the work ends the call.
 	}
-	broken := errors.New("broken")
-	c.finish <- broken
-	is(t, receive(t, c.result), broken)
+	c.finish <- nil
+	check(receive(t, c.result))
 }
 
 // A client that gives up a member sends a hello before its next request there.

@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,22 +21,26 @@ type Lease struct {
 	ending   context.Context // a child of ctx that also ends, with ErrRevoked, at the notice of a revoke
 	announce context.CancelCauseFunc
 
+	fresh    context.Context // ends when the first extend is due, which is before the stop margin
+	endFresh context.CancelFunc
+
 	// dependents has the contexts of whileHeld as keys. They are cancelled before the release.
 	dependents sync.Map
-	// workEnded is set by supervise, and is closed when the work has returned.
-	workEnded atomic.Pointer[chan struct{}]
+	// supervisor is set if a work runs, or has run, under the lease.
+	supervisor atomic.Pointer[supervisor]
 	// overrunEnded is set if that work outlasts Close, and is closed when its grant needs no request.
 	overrunEnded atomic.Pointer[chan struct{}]
 	// isReported is set when the log has reported a loss or a revoke.
 	isReported atomic.Bool
+	// hasValue is set while readers may see a value that is not empty.
+	hasValue atomic.Bool
 
 	mu          sync.Mutex // held to cancel ctx, so that an extend cannot revive an expired belief
 	belief      belief
-	failure     error         // why an attempt of a keep-alive last failed; nil after a success
-	isExtending bool          // a keep-alive has begun since the last success
-	handover    handover      // does not change once ctx has ended
-	endedAt     clock.Instant // when belief ended; set with the cause of ctx
-	reason      string        // the operator's reason for a revoke, if known
+	failure     error    // why an attempt of a keep-alive last failed; nil after a success
+	isExtending bool     // a keep-alive has begun since the last success
+	handover    handover // does not change once ctx has ended
+	reason      string   // the operator's reason for a revoke, if known
 
 	settled chan struct{} // closed when result is set
 	result  error         // the outcome of the release or transfer
@@ -45,6 +50,8 @@ func newLease(ctx context.Context, c *claimant, b belief) *Lease {
 	l := &Lease{claimant: c, since: clock.Now(), belief: b, settled: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.ending, l.announce = context.WithCancelCause(l.ctx)
+	l.fresh, l.endFresh = context.WithCancel(context.Background())
+	l.hasValue.Store(c.value != nil && *c.value != "")
 	return l
 }
 
@@ -100,6 +107,7 @@ func (l *Lease) SetValue(ctx context.Context, value string) error {
 	if err != nil || l.isFake() {
 		return err
 	}
+	l.hasValue.Store(value != "")
 	ctx, cancel := whileHeld(ctx, l)
 	defer cancel()
 	return l.extend(ctx, l.claimant.extendRequest(min(b.safeUntil, l.claimant.client.deadline()), &value))
@@ -150,7 +158,7 @@ func (l *Lease) end(cause error, how handover) error {
 	defer l.mu.Unlock()
 	if l.checkLocked() == nil {
 		l.handover = how
-		l.cancelLocked(cause)
+		l.cancel(cause)
 	}
 	return context.Cause(l.ctx)
 }
@@ -169,14 +177,13 @@ func (l *Lease) checkLocked() error {
 	switch {
 	case l.ctx.Err() != nil:
 	case !l.belief.isValid():
-		l.cancelLocked(l.lostBy(l.expiryLocked()))
+		l.cancel(l.lostBy(l.expiryLocked()))
 	case l.claimant.client.open.Err() != nil:
-		l.cancelLocked(l.lostBy(ErrClosed))
+		l.cancel(l.lostBy(ErrClosed))
 	}
 	return context.Cause(l.ctx)
 }
 
-func (l *Lease) cancelLocked(cause error) {
-	l.endedAt = min(clock.Now(), l.belief.safeUntil)
-	l.cancel(cause)
+func (l *Lease) logger() *slog.Logger {
+	return l.claimant.client.log.With("lease", l.Name(), "token", l.Token())
 }

@@ -95,14 +95,31 @@ const (
 	choreWorkersMax = 8
 	// How long after its timeout the response to an acquire may arrive.
 	waitSlack = 2 * time.Second
-	// How long Close waits for jobs, and for the work of Do and Lead.
-	workStopMax = 3 * time.Second
 	// How long Close waits for releases after Lead has used up the request timeout.
 	releaseWaitMin = 500 * time.Millisecond
 	// The longest pause of Lead after a refusal. An operator can end a cooldown early.
 	campaignPauseMax = 5 * time.Second
 	// The longest time between two attempts of a release with a cooldown.
 	cooldownRetryMax = time.Second
+)
+
+// Times of all work; see docs/reference/clients.md.
+const (
+	// How long Close waits for work that it has cancelled.
+	workStopMax = 3 * time.Second
+	// The default pause before a leader or a shard starts again.
+	restartDefault = 5 * time.Second
+	// How long a call of WithEvery may continue after a shutdown or a move.
+	callFinishMax = 3 * time.Second
+	// Such a call is slow after this time, or after its pause if that is longer.
+	slowCallMin = time.Minute
+	// Work is stuck if it still runs this long after its cancellation, or after a loss.
+	stuckAfterStop = time.Minute
+	stuckAfterLoss = time.Second
+	// How often the client checks work that it has cancelled.
+	stuckPoll = 250 * time.Millisecond
+	// How often the client repeats the report of stuck work.
+	stuckReportInterval = 20 * time.Second
 )
 
 // Times of jobs; see docs/internals/writing-a-client.md.
@@ -131,8 +148,6 @@ const (
 	// The time from a poll to the next after a grant, and after an error.
 	shardPollMin = 100 * time.Millisecond
 	shardPoll    = time.Second
-	// The default pause before a work starts again.
-	shardRestartDefault = 5 * time.Second
 	// A work that has run for this long no longer counts as failing.
 	shardRecovery = 5 * time.Minute
 )

@@ -29,15 +29,22 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...Option) (*Lea
 	return c.Lock(ctx, name, plus(opts, WithTimeout(0))...)
 }
 
-// Do locks a lease, runs work, and unlocks the lease, even if work panics. The context of work ends
-// with ctx or with the lease. Do returns the error of work, joined with a [*LostError] if the lease
-// was lost. An unanswered release is not an error, and continues in the background.
+// Do locks a lease, runs work, and unlocks the lease. A panic of work continues after that. An
+// unanswered release is not an error, and continues in the background.
+//
+// The context of work ends with ctx, after a revoke or a loss, and a fifth of the ttl before a loss;
+// see [WithStopMargin]. The lease is extended until work returns. Do returns the error of work. If
+// the lease has caused the cancellation, Do adds a [*LostError], even if work returns nil.
 //
 // [Client.Close] cancels work, and does not release the lease while work runs. The error of Do then
 // matches [ErrClosed] and [ErrLost].
 func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option) (err error) {
 	if work == nil {
 		return invalid("bad_request", "Do needs a function, but got nil")
+	}
+	o, err := c.options([]string{name}, opts)
+	if err = cmp.Or(err, o.rejectMaxTime()); err != nil {
+		return err
 	}
 	// While Close waits for a cancelled work, the cleanup of that work may still need a lock.
 	allowed := c.open
@@ -47,32 +54,31 @@ func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option)
 	}
 	waiting, stop := endingWith(ctx, allowed, ErrClosed)
 	defer stop()
-	lease, err := c.Lock(waiting, name, opts...)
+	lease, err := c.lock(waiting, name, o.forWork())
 	if err != nil {
 		return err
 	}
 	closed := lease.lostBy(ErrClosed)
 	ctx, cancel := endingWith(ctx, allowed, closed)
 	defer cancel()
-	ctx, ended := supervise(ctx, lease)
-	defer ended()
 	defer func() { err = lease.conclude(err) }()
+	s := supervise(ctx, lease)
+	defer s.end()
 	if allowed.Err() != nil {
 		return closed
 	}
-	err = work(ctx, lease)
-	if allowed.Err() != nil && lease.Held() && !errors.Is(err, closed) {
-		return errors.Join(err, closed) // The work may have stopped early.
+	err = work(s.ctx, lease)
+	if allowed.Err() != nil && lease.Held() {
+		err = withCause(err, closed) // The work may have stopped early.
 	}
-	return err
+	return withCause(err, s.loss())
 }
 
 // conclude releases the lease after a work, and adds a loss to the work's error.
 func (l *Lease) conclude(err error) error {
 	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
-	ended := l.Unlock(context.Background())
-	if errors.Is(ended, ErrLost) && !errors.Is(err, ended) {
-		return errors.Join(err, ended)
+	if ended := l.Unlock(context.Background()); errors.Is(ended, ErrLost) {
+		return withCause(err, ended)
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func (l *Lease) diagnosisLocked() string {
 // report logs the first loss, revoke or stop margin of the lease.
 func (l *Lease) report(message string, cause error) {
 	if !l.isFake() && !l.isReported.Swap(true) {
-		l.claimant.client.log.Warn("tenure: "+message, "lease", l.Name(), "token", l.Token(), "cause", cause)
+		l.logger().Warn("tenure: "+message, "cause", cause)
 	}
 }
 

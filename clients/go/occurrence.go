@@ -35,14 +35,15 @@ type Occurrence struct {
 //
 // After a success, OnceFor waits through an outage until the cluster has recorded the run, ctx ends,
 // or the client closes. The error is that of [Client.Do], or the failure to record the run. If the
-// job returns nil after ctx has ended, the error matches ctx.Err().
+// job returns nil after ctx has ended, the error matches ctx.Err(). The job runs on a goroutine of
+// its own. OnceFor logs a panic or [runtime.Goexit] with its stack, and returns it as an error.
 func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ...Option) (Occurrence, error) {
 	result := Occurrence{Key: key}
 	o, err := c.options([]string{name}, opts)
 	if err != nil {
 		return result, err
 	}
-	r := &jobRun{options: o, client: c, name: name, key: key, cooldown: rememberDefault}
+	r := &jobRun{options: o.forWork(), client: c, name: name, key: key, cooldown: rememberDefault}
 	if o.remember != nil {
 		r.cooldown = *o.remember
 	}
@@ -54,7 +55,9 @@ func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ..
 		return result, err
 	}
 	defer end()
-	defer c.allowFinish(call, o.finishWithin)()
+	running, endFinishing := c.allowFinish(call.ctx, o.finishWithin)
+	defer endFinishing()
+	call.running = running
 	ctx = call.ctx
 	done, err := r.prepare(ctx)
 	if done != nil {

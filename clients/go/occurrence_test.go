@@ -24,10 +24,8 @@ func TestOccurrenceRunsUntilOneRunSucceeds(t *testing.T) {
 	failed, err := f.OnceFor(ctx, "a", "v1", brokenJob)
 	is(t, err, errBroken)
 	equal(t, failed, tenure.Occurrence{Key: "v1", Ran: true})
-	func() {
-		defer func() { equal(t, recover(), any(errBroken)) }()
-		_, _ = f.OnceFor(ctx, "a", "v1", func(context.Context, *tenure.Lease, string) error { panic(errBroken) }, longTTL)
-	}()
+	_, err = f.OnceFor(ctx, "a", "v1", func(context.Context, *tenure.Lease, string) error { panic(errBroken) }, longTTL)
+	equal(t, err.Error(), "tenure: the work has panicked: broken")
 	equal(t, f.isFree("a"), true)
 
 	job := func(working context.Context, _ *tenure.Lease, key string) error {
@@ -108,7 +106,7 @@ func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
 		failure(client.OnceFor(ctx, "a", "\xff", noJob, noWait)),
 		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithSlots(2), noWait)),
 		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithRemember(0), noWait)),
-		client.Do(ctx, "a", noWork, margin, noWait),
+		failure(client.Lock(ctx, "a", margin, noWait)),
 		failure(client.LockAll(ctx, []string{"a", "b"}, margin, noWait)),
 		failure(tenure.NewElection(client, "a", margin, noWait).Campaign(ctx, "")),
 	} {

@@ -18,12 +18,14 @@ type options struct {
 	slots         *int
 	timeout       time.Duration
 	stopMargin    time.Duration
+	hasStopMargin bool // the program has set stopMargin
 	countFailures bool
 	atMostOnce    bool
 	remember      *time.Duration
 	maxTime       time.Duration // 0 for no limit
 	catchUp       *time.Duration
 	restartAfter  *time.Duration
+	every         *time.Duration
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
 	isService     bool          // the call is Lead, Shards or Schedule
 	isStandby     bool          // the call is a campaign, or Shards
@@ -55,11 +57,15 @@ func WithTimeout(timeout time.Duration) Option {
 	return func(o *options) { o.timeout = min(max(timeout, 0), clock.Never) }
 }
 
-// WithStopMargin gives a job or the work of [Election.Lead] time to stop. If no extend succeeds, its
-// context is cancelled this long before its lease is lost, with a [*LostError] as the cause. The
-// default is 0, but a fifth of the ttl in [Client.Schedule] and [Client.Shards]. The maximum is half
-// of the ttl. Other calls reject it.
-func WithStopMargin(d time.Duration) Option { return func(o *options) { o.stopMargin = d } }
+// WithStopMargin sets how long before a loss the work of [Client.Do], [Election.Lead] or
+// [Client.Shards], or a job, is cancelled if no extend succeeds. The cause is a [*LostError]. The
+// default is a fifth of the ttl, and the maximum is half of it. Calls without work reject a margin.
+func WithStopMargin(d time.Duration) Option {
+	return func(o *options) {
+		o.stopMargin = d
+		o.hasStopMargin = true
+	}
+}
 
 // CountFailures makes [Client.Schedule] and [Client.OnceFor] treat a failed job as done. A job whose
 // context was cancelled does not count.
@@ -79,10 +85,36 @@ func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 // and the next caller repeats it. Other calls reject a limit.
 func WithMaxTime(d time.Duration) Option { return func(o *options) { o.maxTime = d } }
 
-// WithRestartAfter keeps [Election.Lead] running if its work returns an error. Lead then releases
-// the lease, pauses this long, and campaigns again. [Client.Shards] keeps the shard during the
-// pause, and its default is 5 s. Other calls reject this option.
+// WithRestartAfter sets the pause after the work of [Election.Lead] or [Client.Shards] has failed.
+// The default is 5 s. Lead releases its lease before the pause, but Shards keeps the shard. Other
+// calls reject this option.
 func WithRestartAfter(d time.Duration) Option { return func(o *options) { o.restartAfter = &d } }
+
+// WithEvery makes [Election.Lead] and [Client.Shards] call their work again and again, with this
+// pause between two calls. Other calls reject this option.
+//
+// At a shutdown, or when a shard moves, a running call gets 3 s to finish before its context is
+// cancelled. That context has the values of the caller's, but not its deadline. A revoke, the stop
+// margin or a loss cancels it at once. A call that takes over a minute, and longer than the pause,
+// is logged and shows in `tenure activity`.
+func WithEvery(pause time.Duration) Option {
+	return func(o *options) { o.every = new(min(pause, clock.Never)) }
+}
+
+// forWork sets the defaults of a call that runs work.
+func (o options) forWork() options {
+	if !o.hasStopMargin {
+		o.stopMargin = o.ttl / 5
+	}
+	return o
+}
+
+func (o options) restartPause() time.Duration {
+	if o.restartAfter == nil {
+		return restartDefault
+	}
+	return min(*o.restartAfter, clock.Never)
+}
 
 // canWait reports whether the call may start another wait.
 func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitEnd }
@@ -90,7 +122,7 @@ func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitE
 // rejectWorkOptions is for calls that apply neither a stop margin nor a time limit.
 func (o options) rejectWorkOptions() error {
 	if o.stopMargin != 0 {
-		return invalid("bad_request", "only jobs, Lead and Shards have a stop margin: remove WithStopMargin")
+		return invalid("bad_request", "only calls that run work have a stop margin: remove WithStopMargin, or use Do or Lead")
 	}
 	return o.rejectMaxTime()
 }
@@ -133,6 +165,12 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 	}
 	if d := o.restartAfter; d != nil && *d != 0 && *d < time.Millisecond {
 		return o, invalid("bad_request", "WithRestartAfter(%v) is out of range: use 0, or at least 1ms, as in 5*time.Second", *d)
+	}
+	if o.every != nil && !o.isStandby {
+		return o, invalid("bad_request", "only Lead and Shards repeat their work: remove WithEvery")
+	}
+	if o.every != nil && *o.every < time.Millisecond {
+		return o, invalid("bad_request", "WithEvery(%v) is below the minimum of 1ms: give a unit, as in 10*time.Second", *o.every)
 	}
 	if o.slots != nil && (*o.slots < 1 || *o.slots > slotsMax) {
 		return o, invalid("bad_request", "a pool has 1 to %d slots, not %d", slotsMax, *o.slots)

@@ -35,15 +35,7 @@ func (l *Lease) beginOverrun() {
 
 // extendDuringWork returns true at the end of the work, and false if the grant may have ended.
 func (l *Lease) extendDuringWork() bool {
-	working, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		select {
-		case <-*l.workEnded.Load():
-			cancel()
-		case <-working.Done():
-		}
-	}()
+	working := l.supervisor.Load().running
 	l.mu.Lock()
 	b := l.belief
 	l.mu.Unlock()
@@ -61,6 +53,16 @@ func (l *Lease) extendDuringWork() bool {
 		}
 	}
 	return true
+}
+
+// hasLostGrant reports whether a successor may run. After Close, that needs the end of the overrun.
+func (l *Lease) hasLostGrant() bool {
+	err := l.Err()
+	if errors.Is(err, ErrClosed) {
+		ended := l.overrunEnded.Load()
+		return ended != nil && isClosed(*ended)
+	}
+	return errors.Is(err, ErrLost)
 }
 
 // awaitOverrun waits for the release after an overrun, because the process may be about to end.

@@ -7,9 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"regexp"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,28 +86,6 @@ func TestNilPointerErrorDoesNotCrashACancelledRun(t *testing.T) {
 	result := async(func() error { return f.schedule(calling, work, tenure.WithMaxTime(time.Millisecond)) })
 	equal(t, f.fire(), "timed_out time limit of 1ms")
 	check(receive(t, result))
-}
-
-func panickingWork(context.Context, *tenure.Lease) error { panic("secret") }
-
-func TestPanicIsReportedAndKeepsItsTrace(t *testing.T) {
-	f := setUpFiring(t, "")
-	trace := async(func() (trace string) {
-		defer func() { trace = fmt.Sprint(recover(), string(debug.Stack())) }()
-		return fmt.Sprint(f.schedule(ctx, panickingWork))
-	})
-	equal(t, f.fire(), "failed panic(string)")
-	equal(t, regexp.MustCompile(`(?s)^secret.*panickingWork`).MatchString(receive(t, trace)), true)
-}
-
-func TestGoexitIsReportedAndLogged(t *testing.T) {
-	f := setUpFiring(t, "a schedule has ended")
-	go f.schedule(ctx, func(context.Context, *tenure.Lease) error {
-		runtime.Goexit()
-		return nil
-	})
-	equal(t, f.fire(), "failed runtime.Goexit")
-	until(t, f.log.hasWarned.Load)
 }
 
 func TestErrorOfAnotherClosedClientIsLogged(t *testing.T) {

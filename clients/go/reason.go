@@ -25,7 +25,7 @@ func terminationReason(cause error, leases ...*Lease) string {
 	}
 	isRevoked := lost.Why == "revoked"
 	for _, lease := range leases {
-		// The stop margin cancels the job before a revoked lease ends.
+		// The cause can be a stop margin before the revoke, or an expiry after it.
 		isRevoked = isRevoked || context.Cause(lease.ending) == ErrRevoked
 	}
 	if isRevoked {
@@ -37,6 +37,12 @@ func terminationReason(cause error, leases ...*Lease) string {
 // typeName returns the type of an error or of a panic's value. It looks through the wrappers of the
 // packages fmt and errors, whose types say nothing about the failure.
 func typeName(value any) string {
+	if crash, ok := value.(*panicError); ok {
+		return "panic(" + typeName(crash.value) + ")"
+	}
+	if value == errGoexit {
+		return "runtime.Goexit"
+	}
 	name := fmt.Sprintf("%T", value)
 	switch name {
 	case "*fmt.wrapError", "*fmt.wrapErrors", "*errors.joinError":
@@ -54,6 +60,9 @@ func typeName(value any) string {
 func (o scheduleOptions) messageOf(value any) string {
 	if !o.reportsMessages {
 		return ""
+	}
+	if crash, ok := value.(*panicError); ok {
+		value = crash.value
 	}
 	// Sprint survives an Error method that panics, as that of a nil pointer can.
 	message := strings.ToValidUTF8(fmt.Sprint(value), "\uFFFD")

@@ -34,7 +34,8 @@ func (c *Client) Revoke(ctx context.Context, name string, token uint64, opts Rev
 
 // Ending returns a channel that is closed when the client learns that the lease was revoked. The
 // lease is then still held for [Lease.Remaining]: finish the work, and unlock. The channel is also
-// closed when the lease ends in any other way.
+// closed when the lease ends in any other way. A [Work] or a [Job] needs only its context, which is
+// also cancelled at a revoke.
 func (l *Lease) Ending() <-chan struct{} {
 	_ = l.Err() // This reads the clock.
 	return l.ending.Done()

@@ -5,13 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"tenure/internal/clock"
 )
-
-// failurePrefix starts the value of a shard whose work fails. The cluster counts such grants.
-const failurePrefix = "failing: "
 
 var errMoved = errors.New("tenure: the shard moves to another worker")
 
@@ -21,7 +17,7 @@ type shard struct {
 	lease     *Lease
 	log       *slog.Logger
 	worker    context.Context // ends at a shutdown
-	ctx       context.Context // ends with the worker, at a move, or at a revoke
+	ctx       context.Context // ends with the worker, or at a move
 	cancel    context.CancelCauseFunc
 	successor atomic.Pointer[string] // the last holder that a poll has named, if any
 	value     string                 // the published value; empty unless the work has failed
@@ -30,14 +26,14 @@ type shard struct {
 }
 
 func newShard(worker context.Context, lease *Lease) *shard {
-	s := &shard{lease: lease, log: lease.claimant.client.log.With("lease", lease.Name(), "token", lease.Token())}
+	s := &shard{lease: lease, log: lease.logger()}
 	s.worker = worker
 	s.returned = make(chan struct{})
 	s.ctx, s.cancel = context.WithCancelCause(worker)
 	return s
 }
 
-// moveTo cancels the work. The transfer waits until the work has ended.
+// moveTo stops the work. The transfer waits until the work has ended.
 func (s *shard) moveTo(holder string) {
 	s.successor.Store(&holder)
 	s.cancel(errMoved)
@@ -51,18 +47,18 @@ func (s *shard) run(work Work) {
 		return
 	}
 	defer client.works.Done()
-	term, ended := superviseTerm(s.ctx, s.cancel, s.lease)
-	defer ended()
-	defer context.AfterFunc(term, s.warnIfSlow)()
+	t := beginTerm(s.ctx, s.lease)
+	defer t.end()
 	s.awaitEarlier()
 
-	pause := min(max(*s.lease.claimant.restartAfter, backoffMin), clock.Never)
-	for term.Err() == nil && !s.lease.isEnding() {
-		err := s.call(term, work)
+	every := s.lease.claimant.every
+	pause := max(s.lease.claimant.restartPause(), backoffMin)
+	for !t.isOver() {
+		err := s.call(t, work)
 		restartAt := clock.Now() + pause
 		switch {
-		case term.Err() != nil || s.lease.isEnding():
-			if err != nil && !isCancellation(term, err) {
+		case t.isOver():
+			if err != nil {
 				s.log.Warn("tenure: the cancelled work has failed", "error", err)
 			}
 			if context.Cause(s.lease.ending) == ErrReleased {
@@ -73,12 +69,15 @@ func (s *shard) run(work Work) {
 			return
 		case err != nil:
 			s.log.Warn("tenure: the work of a shard has failed; starting it again after a pause", "error", err, "pause", pause)
-			s.publish(term, failurePrefix+typeName(err)) // A message can hold secrets.
+			s.publish(t, failureValue(err))
+		case every != nil:
+			restartAt = clock.Now() + *every
+			s.publish(t, "")
 		default:
 			s.log.Warn("tenure: the work of a shard has returned; starting it again after a pause", "pause", pause)
-			s.publish(term, "")
+			s.publish(t, "")
 		}
-		clock.SleepUntil(term, restartAt)
+		clock.Doze(t.active, restartAt)
 	}
 }
 
@@ -93,13 +92,13 @@ func (s *shard) awaitEarlier() {
 }
 
 // call runs the work once. If the work lasts, it no longer counts as failing.
-func (s *shard) call(term context.Context, work Work) error {
-	running, end := context.WithCancel(term)
+func (s *shard) call(t *term, work Work) error {
+	running, end := context.WithCancel(t.active)
 	recovered := make(chan struct{})
 	go func() {
 		defer close(recovered)
 		for pause := shardRecovery; s.value != "" && clock.SleepUntil(running, clock.Now()+pause); {
-			s.publish(term, "")
+			s.publish(t, "")
 			pause = s.lease.claimant.ttl
 		}
 	}()
@@ -107,24 +106,16 @@ func (s *shard) call(term context.Context, work Work) error {
 		end()
 		<-recovered
 	}()
-	return work(term, s.lease)
+	return t.call(work)
 }
 
-func (s *shard) publish(term context.Context, value string) {
+func (s *shard) publish(t *term, value string) {
 	if value == s.value {
 		return
 	}
 	s.value = value
-	if s.lease.SetValue(term, value) != nil {
+	if s.lease.SetValue(t.active, value) != nil {
 		s.value = "unknown" // The end of the next call sends its value again.
-	}
-}
-
-func (s *shard) warnIfSlow() {
-	select {
-	case <-s.returned:
-	case <-time.After(s.lease.claimant.ttl):
-		s.log.Warn("tenure: the work of a shard still runs one ttl after its cancellation, so the shard cannot move")
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -29,14 +28,15 @@ import (
 // All workers need the same count: 1 to 1,024. The call adds a random suffix to its holder name,
 // unless the credential allows only one name.
 //
-// Shards cancels the context of work after a loss or a revoke, and when the shard must move to
-// another worker. The shard moves only after work has returned. If work returns without such a
-// cancellation, Shards logs that, and calls it again under the same grant. While work keeps failing,
-// the lease's value shows the type of its error. Shards does not recover a panic.
+// Shards cancels the context of work after a loss or a revoke, a fifth of the ttl before a loss, and
+// when the shard must move to another worker. The shard moves only after work has returned. If work
+// returns, panics or calls [runtime.Goexit] without such a cancellation, Shards logs that, and calls
+// it again after 5 s under the same grant. While work keeps failing, the lease's value shows the
+// type of its error. With [WithEvery], work should return nil after each round.
 //
-// The options are [WithTTL], [WithHolder], [WithRestartAfter] (default: 5 s) and [WithStopMargin]
-// (default: a fifth of the ttl). Shards waits through outages, and fails only as [Election.Lead] does
-// with an error that waiting cannot cure.
+// The other options are [WithTTL], [WithHolder], [WithRestartAfter] and [WithStopMargin]. Shards
+// waits through outages, and fails only as [Election.Lead] does with an error that waiting cannot
+// cure.
 func (c *Client) Shards(ctx context.Context, name string, count int, work Work, opts ...Option) error {
 	o, err := c.shardOptions(name, count, opts)
 	if err != nil {
@@ -67,22 +67,17 @@ func (c *Client) Shards(ctx context.Context, name string, count int, work Work, 
 }
 
 func (c *Client) shardOptions(name string, count int, opts []Option) (options, error) {
-	const unset = time.Duration(math.MinInt64)
-	defaults := []Option{WithRestartAfter(shardRestartDefault), WithStopMargin(unset)}
 	hasSlots := false
-	o, err := c.options([]string{name}, plus(append(defaults, opts...), func(o *options) {
+	o, err := c.options([]string{name}, plus(opts, func(o *options) {
 		hasSlots = o.slots != nil
 		o.slots = &count
 		o.isService = true
 		o.isStandby = true
-		if o.stopMargin == unset {
-			o.stopMargin = o.ttl / 5
-		}
 	}))
 	if err == nil && (hasSlots || o.value != nil || o.timeout != clock.Never) {
 		err = invalid("bad_request", "Shards cannot use WithSlots, WithValue or WithTimeout: remove the option")
 	}
-	return o, cmp.Or(err, o.rejectMaxTime())
+	return o.forWork(), cmp.Or(err, o.rejectMaxTime())
 }
 
 // workerName waits for a member's welcome, and returns the holder name for one call of Shards. Calls

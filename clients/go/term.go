@@ -5,6 +5,7 @@ package tenure
 import (
 	"context"
 	"errors"
+	"time"
 
 	"tenure/internal/clock"
 )
@@ -39,20 +40,51 @@ func (c *Client) keepTrying(ctx context.Context, name string, step func() error)
 	return nil
 }
 
-// superviseTerm is supervise for a work that also stops at a revoke. cancel must end parent.
-func superviseTerm(parent context.Context, cancel context.CancelCauseFunc, lease *Lease) (_ context.Context, ended func()) {
-	context.AfterFunc(lease.ending, func() {
-		if lease.Held() {
-			cancel(ErrRevoked)
-		}
-	})
-	return supervise(parent, lease)
+// term runs the work of one grant, from beginTerm until end.
+type term struct {
+	*supervisor
+	lease  *Lease
+	parent context.Context // ends at a planned stop: a shutdown, or the move of a shard
+	active context.Context // ends with parent or with the work's context
+	end    func()          // must be called when the last call has returned
 }
 
-// isCancellation reports whether the error of a work only repeats why its term was cancelled.
-func isCancellation(term context.Context, err error) bool {
-	return term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term)))
+func beginTerm(parent context.Context, lease *Lease) *term {
+	var delay time.Duration
+	if lease.claimant.every != nil {
+		delay = callFinishMax
+	}
+	finishing, endFinishing := lease.claimant.client.allowFinish(parent, delay)
+	s := supervise(finishing, lease)
+	active, deactivate := endingWith(parent, s.ctx, nil)
+	return &term{supervisor: s, lease: lease, parent: parent, active: active, end: func() {
+		deactivate()
+		s.end()
+		endFinishing()
+	}}
 }
+
+// isOver reports whether no further call may start. t.active can show that a moment later.
+func (t *term) isOver() bool {
+	return t.parent.Err() != nil || t.ctx.Err() != nil || t.lease.isEnding()
+}
+
+// call runs the work once. It returns nil if the error only repeats why the work was cancelled.
+func (t *term) call(work Work) error {
+	if every := t.lease.claimant.every; every != nil {
+		calling, cancel := context.WithCancel(t.ctx)
+		defer cancel()
+		go watchCall(calling, t.lease, clock.Now()+max(*every, slowCallMin))
+	}
+	err := contain(t.ctx, work, t.lease)
+	if t.ctx.Err() != nil && (workErrorIs(err, t.ctx.Err()) || workErrorIs(err, context.Cause(t.ctx))) {
+		return nil
+	}
+	return err
+}
+
+// failureValue shows a failure in the cluster. It omits the message, which can hold secrets.
+func failureValue(err error) string { return "failing: " + typeName(err) }
 
 // endTerm gives the lease up after its work. cause is the error that has ended the term, if any.
 func (l *Lease) endTerm(how handover, cause error) {

@@ -18,9 +18,12 @@ const (
 
 	pathReport      = "/v1/jobs/report"
 	pathRegisterJob = "/v1/jobs/register"
+	pathStuck       = "/v1/stuck"
 )
 
-func hasEmptyReply(path string) bool { return path == pathReport || path == pathRegisterJob }
+func hasEmptyReply(path string) bool {
+	return path == pathReport || path == pathRegisterJob || path == pathStuck
+}
 
 // command is the body of a call that changes state.
 type command struct {
@@ -52,7 +55,7 @@ type command struct {
 	Zone       string `json:"zone,omitempty"`
 	Date       int64  `json:"now_ms,omitempty"`
 
-	// The fields around a report.
+	// The fields around a report. The report of stuck work also has a reason.
 	Report   *command `json:"report,omitempty"`
 	Reason   string   `json:"reason,omitempty"`
 	MaxTime  int64    `json:"max_time_ms,omitempty"`
@@ -74,7 +77,7 @@ type reply struct {
 // fits reports whether r is about the leases or the token that c names.
 func (r reply) fits(c *command) bool {
 	switch {
-	case c.Report != nil || c.Cron != "":
+	case c.Report != nil || c.Reason != "" || c.Cron != "":
 		return true // The response to a report or a registration names nothing.
 	case c.Token != 0:
 		return r.Token == c.Token && (c.TTL == 0 || r.TTL > 0)

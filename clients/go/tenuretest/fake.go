@@ -13,9 +13,18 @@ type FakeLease struct {
 	revoke func(reason string)
 }
 
-// NewLease returns a held lease with this name and token.
-func NewLease(name string, token uint64) *FakeLease {
-	lease, lose, revoke := kit.NewLease(name, token)
+// NewLease returns a held lease with this name and token. It can also stand for a run of a
+// [tenure.ScheduledJob], which gets its key and time as arguments:
+//
+//	run := tenuretest.NewLease("nightly", 1)
+//	err := backUp(run.Context(), run.Lease, "2027-01-09T03:00", scheduledAt)
+func NewLease(name string, token uint64) *FakeLease { return newFake(name, nil, token) }
+
+// NewShard returns the held lease POOL/SLOT, as the work of [tenure.Client.Shards] gets it.
+func NewShard(pool string, slot int, token uint64) *FakeLease { return newFake(pool, &slot, token) }
+
+func newFake(name string, slot *int, token uint64) *FakeLease {
+	lease, lose, revoke := kit.NewLease(name, slot, token)
 	return &FakeLease{lease.(*tenure.Lease), lose, revoke}
 }
 

@@ -96,3 +96,10 @@ func TestFakesEndLikeRealLeases(t *testing.T) {
 		t.Fatalf("after the loss: %v, %v", err, b.Err())
 	}
 }
+
+func TestFakeShardHasItsSlot(t *testing.T) {
+	shard := tenuretest.NewShard("outbox", 3, 7)
+	if shard.Name() != "outbox/3" || shard.Slot() != 3 || shard.Token() != 7 || !shard.Held() {
+		t.Fatalf("got %s with slot %d and token %d", shard.Name(), shard.Slot(), shard.Token())
+	}
+}

@@ -22,17 +22,14 @@ func main() {
 	defer client.Close()
 
 	election := tenure.NewElection(client, "leader",
-		tenure.WithTTL(5*time.Second), tenure.WithRestartAfter(5*time.Second))
+		tenure.WithTTL(5*time.Second), tenure.WithEvery(500*time.Millisecond))
 	if err := election.Lead(context.Background(), work); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// work runs in each term. Its context is cancelled when the term ends.
-func work(ctx context.Context, lease *tenure.Lease) error {
-	for ctx.Err() == nil {
-		fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
-		time.Sleep(500 * time.Millisecond)
-	}
+// work is called again and again while this process leads.
+func work(_ context.Context, lease *tenure.Lease) error {
+	fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
 	return nil
 }

@@ -22,9 +22,8 @@ func main() {
 	}
 	defer client.Close()
 
-	// Report election.Health() in the liveness probe.
-	election := tenure.NewElection(client, "billing/leader",
-		tenure.WithTTL(5*time.Second), tenure.WithRestartAfter(2*time.Second))
+	// Report client.Health() in the liveness probe.
+	election := tenure.NewElection(client, "billing/leader", tenure.WithTTL(5*time.Second))
 	err = election.Lead(ctx, func(ctx context.Context, lease *tenure.Lease) error {
 		fmt.Println("leads with token", lease.Token())
 		<-ctx.Done() // Work until a loss, a revoke or the shutdown cancels ctx.

@@ -25,16 +25,15 @@ func main() {
 	}
 	defer client.Close()
 
-	if err := client.Shards(ctx, "shards", 20, serve, tenure.WithTTL(5*time.Second)); err != nil {
+	err = client.Shards(ctx, "shards", 20, serve,
+		tenure.WithTTL(5*time.Second), tenure.WithEvery(500*time.Millisecond))
+	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-func serve(ctx context.Context, shard *tenure.Lease) error {
-	// shard.Slot() is the number of the shard.
-	for ctx.Err() == nil {
-		fmt.Printf("%s works on %s with token %d\n", os.Args[1], shard.Name(), shard.Token())
-		time.Sleep(500 * time.Millisecond)
-	}
+// serve is called again and again for each shard. shard.Slot() is the number of the shard.
+func serve(_ context.Context, shard *tenure.Lease) error {
+	fmt.Printf("%s works on %s with token %d\n", os.Args[1], shard.Name(), shard.Token())
 	return nil
 }

@@ -19,19 +19,13 @@ import (
 )
 
 type service struct {
-	db       *sql.DB
-	client   *tenure.Client
-	election *tenure.Election
+	db     *sql.DB
+	client *tenure.Client
 }
 
-func (s service) sweep(ctx context.Context, lease *tenure.Lease) error {
-	for ctx.Err() == nil {
-		if _, err := s.db.Exec("INSERT INTO sweeps VALUES ($1)", lease.Token()); err != nil {
-			return err
-		}
-		time.Sleep(time.Second)
-	}
-	return nil
+func (s service) sweep(_ context.Context, lease *tenure.Lease) error {
+	_, err := s.db.Exec("INSERT INTO sweeps VALUES ($1)", lease.Token())
+	return err
 }
 
 func (s service) report(_ context.Context, lease *tenure.Lease, key string, _ time.Time) error {
@@ -54,7 +48,7 @@ func (s service) charge(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s service) healthz(w http.ResponseWriter, _ *http.Request) {
-	if !s.election.Health().Healthy {
+	if !s.client.Health().Healthy {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 }
@@ -71,8 +65,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	election := tenure.NewElection(client, "billing/leader", tenure.WithRestartAfter(2*time.Second))
-	s := service{db, client, election}
+	election := tenure.NewElection(client, "billing/leader", tenure.WithEvery(time.Second))
+	s := service{db, client}
 
 	http.HandleFunc("POST /charge/{account}", s.charge)
 	http.HandleFunc("GET /healthz", s.healthz)

@@ -56,20 +56,39 @@ func (d *driver) election(id int) *tenure.Election {
 }
 
 func (d *driver) lead(ctx context.Context, r request) (response, error) {
-	err := d.election(r.ID).Lead(ctx, r.work)
-	if errors.Is(err, errWork) {
-		return response{"error": "work"}, nil
+	return orUsage(response{}, d.election(r.ID).Lead(ctx, r.work))
+}
+
+func (d *driver) health(r request) response {
+	if r.Call == nil {
+		return response{"healthy": d.client.Health().Healthy}
 	}
-	return orUsage(response{}, err)
+	election := d.election(*r.Call)
+	health := election.Health()
+	return response{"healthy": health.Healthy, "leading": health.Leading, "connected": election.Connected()}
+}
+
+// failure is the end of a work that must fail.
+func (r request) failure() error {
+	if r.Panic {
+		panic(errWork)
+	}
+	return errWork
 }
 
 func (r request) work(ctx context.Context, lease *tenure.Lease) error {
 	r.report("started", lease)
 	if r.Fail {
-		return errWork
+		return r.failure()
+	}
+	if r.Returns {
+		return nil
 	}
 	<-ctx.Done()
 	r.linger(lease)
+	if r.Op == "with_lock" {
+		return nil // The library must fail the call by itself.
+	}
 	return ctx.Err()
 }
 
@@ -79,7 +98,7 @@ func (r request) shardWork(ctx context.Context, lease *tenure.Lease) error {
 	}
 	r.report("started", lease)
 	r.report("stopped", lease)
-	return errWork
+	return r.failure()
 }
 
 // linger is the end of a cancelled work or job.

@@ -42,7 +42,7 @@ func (d *driver) schedules(ctx context.Context, r request) response {
 	job := func(_ context.Context, lease *tenure.Lease, _ string, _ time.Time) error {
 		r.report("started", lease)
 		if r.Fail {
-			return errWork
+			return r.failure()
 		}
 		return nil
 	}

@@ -20,16 +20,17 @@ import (
 
 type request struct {
 	scheduleFields
-	ID, Guard, Call, Slots           int
+	ID, Guard, Slots                 int
 	Op, Name, To, Prefix, Value, Why string
 	Count, Rounds                    int
 	Cron                             string
+	Call                             *int
 	Holder                           *string
-	Now, Fail                        bool
+	Now, Fail, Panic, Returns        bool
 	After, Token                     uint64         `json:",string"`
 	Cooldown                         tenure.Millis  `json:"cooldown_ms"`
 	Linger                           *tenure.Millis `json:"linger_ms"`
-	StopMargin                       int64          `json:"stop_margin_ms"`
+	StopMargin                       *int64         `json:"stop_margin_ms"`
 	RestartAfter                     *tenure.Millis `json:"restart_after_ms"`
 	FailSlot                         *int           `json:"fail_slot"`
 	Names                            []string
@@ -121,8 +122,8 @@ func (r request) options() []tenure.Option {
 	if r.Timeout != nil {
 		opts = append(opts, tenure.WithTimeout(r.Timeout.Duration()))
 	}
-	if r.StopMargin != 0 {
-		opts = append(opts, tenure.WithStopMargin(time.Duration(r.StopMargin)*time.Millisecond))
+	if r.StopMargin != nil {
+		opts = append(opts, tenure.WithStopMargin(time.Duration(*r.StopMargin)*time.Millisecond))
 	}
 	if r.RestartAfter != nil {
 		opts = append(opts, tenure.WithRestartAfter(r.RestartAfter.Duration()))
@@ -187,10 +188,9 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 	case "shards":
 		return orUsage(response{}, d.client.Shards(ctx, r.Name, r.Count, r.shardWork, opts...))
 	case "health":
-		health := d.election(r.Call).Health()
-		return response{"healthy": health.Healthy, "leading": health.Leading, "connected": d.election(r.Call).Connected()}, nil
+		return d.health(r), nil
 	case "stop":
-		stop, _ := d.stops.Load(r.Call)
+		stop, _ := d.stops.Load(*r.Call)
 		stop.(context.CancelFunc)()
 		return response{}, nil
 	case "close":
@@ -226,7 +226,11 @@ func (d *driver) withLock(ctx context.Context, r request, opts []tenure.Option) 
 	if r.Slots != 0 {
 		opts = append(opts, tenure.WithSlots(r.Slots))
 	}
-	return response{}, d.client.Do(ctx, r.Name, r.work, opts...)
+	err := d.client.Do(ctx, r.Name, r.work, opts...)
+	if errors.Is(err, errWork) {
+		return response{"error": "work"}, nil
+	}
+	return response{}, err
 }
 
 func (d *driver) all(ctx context.Context, r request, opts []tenure.Option) (response, error) {

@@ -14,8 +14,9 @@ var (
 	// end, clients with endpoints from the environment can use only such clusters. sharedNamespace is
 	// the test's namespace on a shared server, or else empty.
 	Isolate func(client any, sharedNamespace string) (end func())
-	// NewLease returns a *tenure.Lease without a cluster, and the functions that end it.
-	NewLease func(name string, token uint64) (lease any, lose func(), revoke func(reason string))
+	// NewLease returns a *tenure.Lease without a cluster, and the functions that end it. With a slot,
+	// name is that of the pool.
+	NewLease func(name string, slot *int, token uint64) (lease any, lose func(), revoke func(reason string))
 	// NewGroup turns a map[string]*tenure.Lease into a *tenure.Group.
 	NewGroup func(leases any) any
 )
