@@ -11,7 +11,6 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RestController;
-import tenure.Lease;
 import tenure.Run;
 import tenure.Tenure;
 import tenure.TenureException;
@@ -62,8 +61,11 @@ public class Web {
   @PostMapping("/charge/{account}")
   public ResponseEntity<Void> charge(@PathVariable String account) throws InterruptedException {
     String name = Tenure.leaseName("billing", "account", account);
-    try (Lease lease = tenure.lock(name, Duration.ofSeconds(30))) {
-      database.update("INSERT INTO charges VALUES (?, ?)", account, lease.token());
+    try {
+      tenure.withLock(
+          name,
+          Duration.ofSeconds(30),
+          term -> database.update("INSERT INTO charges VALUES (?, ?)", account, term.token()));
       return ResponseEntity.ok().build();
     } catch (TenureException | DataAccessException error) {
       log.error("the charge of {} failed: {}", account, error.toString());

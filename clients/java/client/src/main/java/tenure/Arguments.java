@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 import tenure.internal.config.NameRules;
 import tenure.internal.lease.Request;
 import tenure.internal.loop.Clock;
@@ -74,7 +75,9 @@ final class Arguments {
     return within("ttl", ttl, TTL_MS_MIN, Request.TTL_MS_MAX);
   }
 
-  static long margin(long margin, long ttl) {
+  /** The stop margin of any work: the given one, or else the default. */
+  static long margin(@Nullable Long given, long ttl) {
+    long margin = Objects.requireNonNullElse(given, ttl / 5);
     check(
         margin <= ttl / 2,
         "stopMargin is " + margin + " ms, and ttl is " + ttl + " ms: give at most half of the ttl");

@@ -1,6 +1,6 @@
 package tenure;
 
-/** A job was cancelled or has lost its lease. It is no success, even if it returned normally. */
+/** Work was cancelled or has lost its lease. It is no success, even if it returned normally. */
 public final class CancelledException extends TenureException {
   private static final long serialVersionUID = 1;
 

@@ -3,8 +3,7 @@ package tenure;
 /**
  * The state of a leader or a schedule, for a liveness probe.
  *
- * @param healthy false if the task has failed, or if its work still runs one ttl after a loss. An
- *     outage is healthy, because a restart would not help
+ * @param healthy false if the task has failed, or if its work is {@linkplain ClientHealth stuck}
  * @param leading whether the work runs, and holds its leases
  * @param connected whether the client has a connection to a member
  * @param reason the state in words, for people

@@ -42,8 +42,7 @@ public final class JobOptions {
 
   /**
    * Sets the time that the work needs to stop, at most half of the ttl. If no extend succeeds, the
-   * work is cancelled that long before the lease can be lost. The default is a fifth of the ttl for
-   * a schedule, and otherwise zero.
+   * work is cancelled that long before the lease can be lost. The default is a fifth of the ttl.
    */
   public JobOptions stopMargin(Duration stopMargin) {
     JobOptions copy = copy();

@@ -8,8 +8,8 @@ public final class LeadOptions {
   @Nullable Long ttl;
   @Nullable String holder;
   @Nullable String value;
-  long stopMargin;
-  @Nullable Long restartAfter;
+  @Nullable Long stopMargin;
+  long restartAfter = 5_000;
   boolean outlastsRefusals;
 
   private LeadOptions() {}
@@ -42,7 +42,7 @@ public final class LeadOptions {
 
   /**
    * Sets the time that the work needs to stop, at most half of the ttl. If no extend succeeds, the
-   * work is cancelled that long before the lease can be lost. The default is zero.
+   * work is cancelled that long before the lease can be lost. The default is a fifth of the ttl.
    */
   public LeadOptions stopMargin(Duration stopMargin) {
     LeadOptions copy = copy();
@@ -50,7 +50,7 @@ public final class LeadOptions {
     return copy;
   }
 
-  /** Campaigns again this long after the work has failed. By default, a failure ends the task. */
+  /** Sets the pause between a failure of the work and the next campaign. The default is 5 s. */
   public LeadOptions restartAfter(Duration restartAfter) {
     LeadOptions copy = copy();
     copy.restartAfter = Arguments.millis("restartAfter", restartAfter);

@@ -2,17 +2,18 @@ package tenure;
 
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import tenure.internal.lease.Grant;
 import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
-import tenure.internal.loop.Log;
 import tenure.internal.session.Session;
 
 /**
  * A held lock, which the client extends in the background until it is closed. Thread-safe.
  *
  * <p>A lease belongs to no thread, and is not reentrant. Its loss interrupts nothing: check {@link
- * #isHeld}, and show the {@linkplain #token token} to the resource that the lock protects.
+ * #isHeld}, and show the {@linkplain #token token} to the resource that the lock protects. Prefer
+ * {@link Tenure#withLock}, which asks its work to stop in time.
  *
  * <p>A release ends {@link #isHeld} at once, and works on an interrupted thread. The client repeats
  * it in the background until the cluster responds. Further releases share the result of the first.
@@ -20,6 +21,9 @@ import tenure.internal.session.Session;
 public final class Lease implements AutoCloseable {
   private final Session session;
   private final Grant grant;
+
+  /** Whether the program has asked for the release. */
+  private final AtomicBoolean isReleased = new AtomicBoolean();
 
   Lease(Session session, Grant grant) {
     this.session = session;
@@ -108,7 +112,9 @@ public final class Lease implements AutoCloseable {
    * with a {@linkplain #setLimit limit} keeps its grant for that time instead.
    */
   public void release(Duration cooldown) {
-    grant.release(Arguments.within("cooldown", cooldown, 0, Arguments.COOLDOWN_MS_MAX));
+    long millis = Arguments.within("cooldown", cooldown, 0, Arguments.COOLDOWN_MS_MAX);
+    isReleased.set(true);
+    grant.release(millis);
     try {
       grant.awaitRelease(session.deadline());
     } catch (Failure failure) {
@@ -118,21 +124,21 @@ public final class Lease implements AutoCloseable {
 
   /** Releases the lease without waiting. The future completes when the cluster has responded. */
   public CompletableFuture<Void> releaseAsync() {
+    isReleased.set(true);
     return Outcomes.future(grant.release(0));
   }
 
-  /** Like {@link #release()}, but it logs a failure. It does not wait if the lease has ended. */
+  /**
+   * Like {@link #release()}, but it only logs an unconfirmed release. It does not wait after a
+   * loss, and does nothing after a release.
+   *
+   * @throws CancelledException if the lease was lost or has reached its limit
+   */
   @Override
   public void close() {
-    boolean hadEnded = grant.ended.isDone();
-    grant.release(0);
-    if (hadEnded) {
-      return;
-    }
-    try {
-      grant.awaitRelease(session.deadline());
-    } catch (Failure failure) {
-      Log.warn("could not release " + grant + ": " + failure.getMessage());
+    if (!isReleased.getAndSet(true) && !grant.releaseAfterWork()) {
+      throw new CancelledException(
+          grant + " ended before its release, so another holder may have worked at the same time");
     }
   }
 

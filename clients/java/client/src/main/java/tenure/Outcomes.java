@@ -6,6 +6,7 @@ import org.jspecify.annotations.Nullable;
 import tenure.internal.loop.Failure;
 import tenure.internal.loop.Promise;
 import tenure.internal.loop.Threads;
+import tenure.internal.work.LockSection;
 
 /** Converts internal results, on the caller's thread so that a stack trace shows the call. */
 final class Outcomes {
@@ -33,6 +34,24 @@ final class Outcomes {
     return exception(failure);
   }
 
+  /** Throws unless the work of a lock has succeeded. {@code E} is what that work declares. */
+  @SuppressWarnings("unchecked")
+  static <E extends Exception> void check(LockSection.Result result) throws E {
+    Throwable error = result.error();
+    Failure stop = result.stop();
+    if (error instanceof Error bug) {
+      throw bug;
+    }
+    if (stop != null) {
+      RuntimeException exception = exception(stop);
+      exception.initCause(error);
+      throw exception;
+    }
+    if (error != null) {
+      throw (E) error;
+    }
+  }
+
   static <T> T get(Promise<T> promise) throws InterruptedException {
     try {
       return promise.get();
@@ -56,8 +75,7 @@ final class Outcomes {
     if (failure == null) {
       future.complete(null);
     } else {
-      Throwable cause = failure.getCause();
-      future.completeExceptionally(cause == null ? exception(failure) : cause);
+      future.completeExceptionally(exception(failure));
     }
   }
 }

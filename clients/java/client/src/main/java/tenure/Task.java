@@ -3,7 +3,6 @@ package tenure;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import tenure.internal.loop.Clock;
-import tenure.internal.loop.Failure;
 import tenure.internal.session.Session;
 import tenure.internal.work.Activity;
 
@@ -36,15 +35,11 @@ public final class Task implements AutoCloseable {
   /**
    * Waits until the task has ended. An interrupt ends only this wait.
    *
-   * @throws ExecutionException if a leader's work has failed
+   * @throws ExecutionException never, because a failure of the work does not end the task
    * @throws TenureException if the cluster has refused the task for good
    */
   public void await() throws InterruptedException, ExecutionException {
-    try {
-      activity.done.get();
-    } catch (Failure failure) {
-      throw Outcomes.exceptionOfWork(failure);
-    }
+    Outcomes.get(activity.done);
   }
 
   /** Returns the task's health, without sending a request. */

@@ -3,11 +3,13 @@ package tenure;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.ZoneId;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ExecutionException;
+import java.util.function.Function;
 import tenure.internal.config.Options;
 import tenure.internal.config.Settings;
 import tenure.internal.json.JsonObject;
@@ -26,6 +28,7 @@ import tenure.internal.work.Client;
 import tenure.internal.work.Execution;
 import tenure.internal.work.Job;
 import tenure.internal.work.Leadership;
+import tenure.internal.work.LockSection;
 import tenure.internal.work.Occurrence;
 import tenure.internal.work.Schedule;
 import tenure.internal.work.SingleRun;
@@ -35,9 +38,8 @@ import tenure.internal.work.WaitObserver;
  * A client of one cluster. It is thread-safe, and a program needs only one.
  *
  * <pre>{@code
- * try (Tenure tenure = Tenure.open();
- *     Lease lease = tenure.lock("invoice/7", Duration.ofSeconds(10))) {
- *   invoices.send(7, lease.token());
+ * try (Tenure tenure = Tenure.open()) {
+ *   tenure.withLock("invoice/7", Duration.ofSeconds(10), term -> invoices.send(7, term.token()));
  * }
  * }</pre>
  *
@@ -112,6 +114,51 @@ public final class Tenure implements AutoCloseable {
     return Optional.ofNullable(session.rejections.last()).map(Outcomes::exception);
   }
 
+  /** Returns the health of all work. It sends no request, and also works after a close. */
+  public ClientHealth health() {
+    List<String> problems = client.watchdog.problems();
+    String reason = problems.isEmpty() ? "no work is stuck" : String.join("; ", problems);
+    return new ClientHealth(problems.isEmpty(), reason);
+  }
+
+  /**
+   * Waits for a lock as {@link #lock(String)} does, runs the work on this thread, and releases the
+   * lock. It returns the work's result, or throws its exception.
+   *
+   * <p>The client cancels the work at a revoke, at a close, and a fifth of the ttl before a loss:
+   * {@link Term#isCancelled} becomes true, and the thread is interrupted once. That interrupt never
+   * outlasts this call. A virtual thread gets it only at the loss, because it would abandon a
+   * database call that can still commit.
+   *
+   * @throws CancelledException if a revoke, a loss or the stop margin has cancelled the work, even
+   *     if it then returned. Its cause is the work's exception, if there is one
+   * @throws ClosedException likewise, after a close of the client
+   */
+  public <T, E extends Exception> T withLock(String name, LockedWork<T, E> work)
+      throws E, InterruptedException {
+    return withLock(name, LockOptions.defaults(), work);
+  }
+
+  /** Like {@link #withLock(String, LockedWork)}, with a timeout for the wait. */
+  public <T, E extends Exception> T withLock(String name, Duration timeout, LockedWork<T, E> work)
+      throws E, InterruptedException {
+    return withLock(name, LockOptions.defaults().timeout(timeout), work);
+  }
+
+  /** Like {@link #withLock(String, LockedWork)}, with options other than a limit. */
+  public <T, E extends Exception> T withLock(
+      String name, LockOptions options, LockedWork<T, E> work) throws E, InterruptedException {
+    Objects.requireNonNull(work, "work");
+    Arguments.check(options.limit == null, "withLock never releases under its work: omit limit");
+    long margin = Arguments.margin(null, Objects.requireNonNullElse(options.ttl, ttl));
+    Request request = lockRequest(name, options, margin);
+    Grant grant = observe(request, () -> await(request, options)).internals();
+    List<T> result = new ArrayList<>(1);
+    Execution.Body body = execution -> result.add(work.run(new Term(execution)));
+    Outcomes.<E>check(new LockSection(client, grant).run(body));
+    return result.getFirst();
+  }
+
   /**
    * Waits for a lock without a limit, also through an outage. Waiters are served in order.
    *
@@ -133,7 +180,7 @@ public final class Tenure implements AutoCloseable {
 
   /** Waits for a lock, with options. */
   public Lease lock(String name, LockOptions options) throws InterruptedException {
-    Request request = lockRequest(name, options);
+    Request request = lockRequest(name, options, 0);
     return observe(request, () -> await(request, options));
   }
 
@@ -163,7 +210,7 @@ public final class Tenure implements AutoCloseable {
   public Optional<Lease> tryLock(String name, LockOptions options) {
     boolean hasTimeout = options.timeout != 0 && options.timeout != Clock.NEVER;
     Arguments.check(!hasTimeout, "tryLock does not wait: use lock for a timeout");
-    Request request = lockRequest(name, options);
+    Request request = lockRequest(name, options, 0);
     try {
       return Optional.of(observe(request, () -> claim(request, options)));
     } catch (RefusedException refusal) {
@@ -200,7 +247,7 @@ public final class Tenure implements AutoCloseable {
     try {
       wait.end(null);
     } catch (RuntimeException | Error error) {
-      lease.close();
+      lease.internals().releaseAfterWork();
       throw error;
     }
     return lease;
@@ -221,7 +268,9 @@ public final class Tenure implements AutoCloseable {
    * Campaigns in the background, and runs the work whenever this process leads.
    *
    * <p>After a loss or a revoke, the client cancels the work, waits for its end, and campaigns
-   * again. The task ends when it is stopped, or when the work returns or fails by itself.
+   * again. If the work throws an exception or an error, the client logs it, and campaigns again
+   * after a {@linkplain LeadOptions#restartAfter pause}. The task ends when it is stopped, or when
+   * the work returns by itself.
    */
   public Task lead(String name, Work<Term> work) {
     return lead(name, LeadOptions.defaults(), work);
@@ -246,13 +295,15 @@ public final class Tenure implements AutoCloseable {
    * and the schedule continues. The task fails if the cluster refuses the expression or the zone.
    * That happens after this call has returned, so check {@link Task#health} or {@link Task#await}.
    */
-  public Task schedule(String name, String cron, ZoneId zone, Work<Run> work) {
+  public Task schedule(String name, String cron, ZoneId zone, Work<? super ScheduledRun> work) {
     return schedule(name, cron, zone, JobOptions.defaults(), work);
   }
 
   /** Like {@link #schedule(String, String, ZoneId, Work)}, with options. */
-  public Task schedule(String name, String cron, ZoneId zone, JobOptions options, Work<Run> work) {
+  public Task schedule(
+      String name, String cron, ZoneId zone, JobOptions options, Work<? super ScheduledRun> work) {
     Objects.requireNonNull(cron, "cron");
+    Objects.requireNonNull(work, "work");
     Arguments.check(
         options.remember == null && options.timeout == null,
         "remember and timeout are options of onceFor: a schedule derives them from its times");
@@ -262,7 +313,9 @@ public final class Tenure implements AutoCloseable {
     Arguments.check(
         options.attempts == null || !options.atMostOnce,
         "atMostOnce never repeats a run: give either it or attempts");
-    Job job = job(name, options, Objects.requireNonNullElse(options.ttl, ttl) / 5, work);
+    Function<Occurrence, Execution.Body> body =
+        due -> execution -> work.run(new ScheduledRun(execution, due.key(), due.scheduledAt()));
+    Job job = job(name, options, body);
     Schedule.Times times =
         new Schedule.Times(cron, Arguments.zone(zone), options.catchUp, options.retryAfter);
     return start(new Schedule(client, job, times, options.finishWithin), options.outlastsRefusals);
@@ -278,7 +331,7 @@ public final class Tenure implements AutoCloseable {
    *
    * @throws InterruptedException after an interrupt has cancelled the work, and the work has ended
    * @throws ExecutionException if the work has failed
-   * @throws CancelledException if the work has lost a lease, or has reached its time limit
+   * @throws CancelledException after a revoke, a loss or the time limit
    */
   public JobResult onceFor(String name, String key, Work<Run> work)
       throws InterruptedException, ExecutionException {
@@ -294,7 +347,8 @@ public final class Tenure implements AutoCloseable {
             && options.catchUp == null
             && options.finishWithin == 0,
         "attempts, retryAfter, catchUp and finishWithin are options of a schedule");
-    Job job = job(name, options, 0, work);
+    Objects.requireNonNull(work, "work");
+    Job job = job(name, options, due -> execution -> work.run(new Run(execution, due.key())));
     long remember = Objects.requireNonNullElse(options.remember, REMEMBER_MS);
     long waitUntil = Clock.now() + Objects.requireNonNullElse(options.timeout, Clock.NEVER);
     Occurrence occurrence = new Occurrence(Arguments.name("key", key), remember, waitUntil, null);
@@ -313,8 +367,8 @@ public final class Tenure implements AutoCloseable {
   }
 
   /**
-   * Ends all waits, and stops all leaders and jobs. It waits 3 s for their work and for open locks,
-   * plus any {@link JobOptions#finishWithin}, and then one request timeout for the releases.
+   * Ends all waits, and cancels all work. It waits 3 s for that work and for open locks, plus any
+   * {@link JobOptions#finishWithin}, and then one request timeout for the releases.
    *
    * <p>New calls fail at once, even those of a job that is finishing. If a job takes locks, close
    * its {@link Task} first.
@@ -342,16 +396,16 @@ public final class Tenure implements AutoCloseable {
     return Arguments.name("name", name);
   }
 
-  private Request lockRequest(String name, LockOptions options) {
+  private Request lockRequest(String name, LockOptions options, long margin) {
     long leaseTtl = Objects.requireNonNullElse(options.ttl, ttl);
-    return new Request(admit(name), options.holder, leaseTtl, options.value, 0, false);
+    return new Request(admit(name), options.holder, leaseTtl, options.value, margin, false);
   }
 
   /**
    * The caller's thread can wake after a loss, and the body of a {@code try} would never notice.
    */
   private static boolean keepIfHeld(Grant grant, long retryUntil) {
-    if (grant.remaining() > 0) {
+    if (grant.remaining() > grant.request.margin()) {
       return true;
     }
     grant.release(0);
@@ -373,11 +427,9 @@ public final class Tenure implements AutoCloseable {
     return new Lease(session, grant);
   }
 
-  private Job job(String name, JobOptions options, long defaultMargin, Work<Run> work) {
-    Objects.requireNonNull(work, "work");
+  private Job job(String name, JobOptions options, Function<Occurrence, Execution.Body> body) {
     long leaseTtl = Objects.requireNonNullElse(options.ttl, ttl);
-    long margin =
-        Arguments.margin(Objects.requireNonNullElse(options.stopMargin, defaultMargin), leaseTtl);
+    long margin = Arguments.margin(options.stopMargin, leaseTtl);
     Request request = new Request(admit(name), options.holder, leaseTtl, null, margin, false);
     return new Job(
         request,
@@ -385,8 +437,7 @@ public final class Tenure implements AutoCloseable {
         options.attempts,
         options.atMostOnce,
         options.reportMessages,
-        occurrence ->
-            execution -> work.run(new Run(execution, occurrence.key(), occurrence.scheduledAt())));
+        body);
   }
 
   private Task start(Activity<?> activity, boolean outlastsRefusals) {

@@ -5,7 +5,7 @@ import java.util.concurrent.CompletionStage;
 import tenure.internal.work.TermState;
 import tenure.internal.work.TestTerm;
 
-/** The lease under which a leader's or a job's work runs. Thread-safe. */
+/** The lease under which the work of a leader, a job or a lock runs. Thread-safe. */
 public sealed class Term permits Run {
   private final TermState state;
 
@@ -22,7 +22,7 @@ public sealed class Term permits Run {
     return new Term(TestTerm.until(name, token, loss));
   }
 
-  /** Returns the name of the election or job. */
+  /** Returns the name of the election, job or lock. */
   public String name() {
     return state.name();
   }

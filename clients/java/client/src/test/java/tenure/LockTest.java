@@ -44,6 +44,32 @@ final class LockTest {
     }
   }
 
+  @Test
+  void closeThrowsOnceAfterALoss(TestServer server) throws Exception {
+    try (Tenure client = Steps.patient(server).open()) {
+      Lease noticed = client.lock("lock/noticed");
+      server.lose(noticed.name());
+      noticed.ended().get();
+      assertThrows(CancelledException.class, noticed::close);
+      noticed.close();
+
+      Lease unnoticed = client.lock("lock/unnoticed");
+      unnoticed.internals().letExpire("no extend may find the loss");
+      unnoticed.ending().get();
+      server.lose(unnoticed.name());
+      assertTrue(unnoticed.isHeld());
+      assertThrows(CancelledException.class, unnoticed::close);
+    }
+  }
+
+  @Test
+  void closeAfterAReleaseIsNoLoss(TestServer server) throws Exception {
+    try (Tenure client = Steps.patient(server).open();
+        Lease lease = client.lock("lock/released")) {
+      lease.release();
+    }
+  }
+
   // promise:one-believer
   @Test
   void leaseOutlastsItsClosedClient(TestServer server) throws Exception {
@@ -67,12 +93,13 @@ final class LockTest {
       lease.setLimit(Duration.ofMillis(100));
       client.lock(lease.name()).release();
       assertFalse(lease.setLimit(Duration.ofHours(1)));
+      assertThrows(CancelledException.class, lease::close);
     }
   }
 
   @Test
   void remainingEndsAtTheLimit(TestServer server) throws Exception {
-    Duration limit = Duration.ofSeconds(5);
+    Duration limit = Duration.ofSeconds(30);
     LockOptions options = LockOptions.defaults().ttl(Duration.ofMinutes(1)).limit(limit);
     try (Tenure client = Steps.patient(server).open();
         Lease lease = client.lock("lock/remaining", options)) {
@@ -128,6 +155,7 @@ final class LockTest {
       Steps.awaitExtends(kept);
       end.complete(true);
       callback.get();
+      assertThrows(CancelledException.class, lost::close);
     }
   }
 }

@@ -20,6 +20,7 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
+import tenure.CancelledException;
 import tenure.Lease;
 import tenure.LockOptions;
 import tenure.Tenure;
@@ -64,6 +65,7 @@ class KitTest {
       server.lose(name);
       lease.ended().get();
       assertFalse(lease.isHeld());
+      assertThrows(CancelledException.class, lease::close);
     }
   }
 
@@ -75,6 +77,7 @@ class KitTest {
         server.stop();
         lease.ended().get();
         server.resume();
+        assertThrows(CancelledException.class, lease::close);
       }
       assertUses(server, server.client());
       // Closing must also end a stopped server.

@@ -107,7 +107,7 @@ public final class Driver {
       case "schedule" -> tasks.schedule(request);
       case "schedules" -> tasks.scheduleMany(request);
       case "finish" -> tasks.finish(request);
-      case "health" -> tasks.health(fields.number("call"));
+      case "health" -> fields.has("call") ? tasks.health(fields.number("call")) : health();
       case "stop" -> stop(fields.number("call"));
       case "get" -> client.holder(request.name()).map(Driver::encode).orElseGet(JsonObject::new);
       case "leader" -> leader(request);
@@ -132,6 +132,10 @@ public final class Driver {
     return new JsonObject()
         .put(
             "leader", client.holder(request.name()).map(Driver::encode).orElseGet(JsonObject::new));
+  }
+
+  private JsonObject health() {
+    return new JsonObject().put("healthy", client.health().healthy());
   }
 
   private JsonObject close() {

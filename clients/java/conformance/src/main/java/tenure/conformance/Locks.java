@@ -31,13 +31,14 @@ final class Locks {
     return keep(request, client.lock(request.name(), options(request)));
   }
 
-  JsonObject workUnderLock(Request request) throws InterruptedException {
-    try (Lease lease = client.lock(request.name(), options(request))) {
-      request.emit("started", Long.toUnsignedString(lease.token()));
-      lease.ending().join();
-      Jobs.linger(request, lease.token());
-    }
-    return new JsonObject();
+  JsonObject workUnderLock(Request request) throws InterruptedException, JobError {
+    return client.withLock(
+        request.name(),
+        options(request),
+        term -> {
+          Tasks.work(request, term);
+          return new JsonObject();
+        });
   }
 
   JsonObject operate(Request request) throws InterruptedException {
@@ -82,7 +83,7 @@ final class Locks {
   private void cycle(Request request, String name) {
     try {
       for (int round = 0; round < request.fields().number("rounds"); round++) {
-        // Unlike close, release throws if the lease was lost.
+        // Unlike close, release also throws if it is not confirmed.
         client.lock(name, options(request)).release();
       }
       request.emit("finished", name);

@@ -2,7 +2,6 @@ package tenure.conformance;
 
 import static java.util.Objects.requireNonNull;
 
-import java.time.Instant;
 import java.time.ZoneId;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -11,7 +10,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import tenure.Health;
 import tenure.LeadOptions;
-import tenure.Run;
+import tenure.ScheduledRun;
 import tenure.Task;
 import tenure.Tenure;
 import tenure.Term;
@@ -83,16 +82,16 @@ final class Tasks {
     return leaders.computeIfAbsent(call, id -> new CompletableFuture<>());
   }
 
-  private Task startSchedule(Request request, String name, Work<Run> work) {
+  private Task startSchedule(Request request, String name, Work<ScheduledRun> work) {
     String cron = request.fields().string("cron");
     return client.schedule(name, cron, ZoneId.of("UTC"), Jobs.options(request), work);
   }
 
-  private void awaitFinish(Request request, Run run) throws ExecutionException, JobError {
+  private void awaitFinish(Request request, ScheduledRun run) throws ExecutionException, JobError {
     String token = Long.toUnsignedString(run.token());
     var finish = new CompletableFuture<JsonObject>();
     finishes.put(token, finish);
-    Long scheduledAt = run.scheduledAt().map(Instant::toEpochMilli).orElse(null);
+    long scheduledAt = run.scheduledAt().toEpochMilli();
     request.emit(
         "run",
         Request.granted(run.token()).put("key", run.key()).put("scheduled_at_ms", scheduledAt));
@@ -124,12 +123,19 @@ final class Tasks {
   private static void start(Request request, Term term) throws JobError {
     request.emit("started", Long.toUnsignedString(term.token()));
     if (request.fields().flag("fail")) {
-      throw new JobError();
+      JobError failure = new JobError();
+      if (request.fields().flag("panic")) {
+        throw new AssertionError(failure.getMessage());
+      }
+      throw failure;
     }
   }
 
-  private static void work(Request request, Term term) throws InterruptedException, JobError {
+  static void work(Request request, Term term) throws InterruptedException, JobError {
     start(request, term);
+    if (request.fields().flag("returns")) {
+      return;
+    }
     if (request.fields().flag("drop_cancellation")) {
       try {
         Thread.sleep(Long.MAX_VALUE);

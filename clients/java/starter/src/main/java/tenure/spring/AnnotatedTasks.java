@@ -8,8 +8,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.aop.scope.ScopedProxyUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
@@ -86,12 +88,18 @@ final class AnnotatedTasks implements SmartInitializingSingleton, SmartLifecycle
     return health;
   }
 
+  /** Describes each task that will not run again. */
+  List<String> failures() {
+    return describe(task -> task.internals().failure());
+  }
+
   /** Describes each task that the cluster refuses. */
   List<String> refusals() {
-    return tasks.values().stream()
-        .map(task -> task.internals().refusal())
-        .filter(Objects::nonNull)
-        .toList();
+    return describe(task -> task.internals().refusal());
+  }
+
+  private List<String> describe(Function<Task, @Nullable String> problem) {
+    return tasks.values().stream().map(problem).filter(Objects::nonNull).toList();
   }
 
   @Override

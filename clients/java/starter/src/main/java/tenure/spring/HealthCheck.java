@@ -4,29 +4,30 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import tenure.Health;
+import tenure.ClientHealth;
 import tenure.OtherClusterException;
 import tenure.RefusedException;
 import tenure.Tenure;
 
 /** The health components, for both versions of Boot. An outage leaves both of them UP. */
-record HealthCheck(Tenure client, AnnotatedTasks tasks, OpenLocks locks) {
+record HealthCheck(Tenure client, AnnotatedTasks tasks) {
   record Result(String status, Map<String, Object> details) {}
 
   /** Is DOWN for the faults that a restart cures. */
   Result liveness() {
-    List<String> active = new ArrayList<>();
-    List<String> problems = new ArrayList<>(locks.problems());
+    List<String> problems = new ArrayList<>(tasks.failures());
     rejection(true).ifPresent(problems::add);
-    for (Map.Entry<String, Health> task : tasks.health().entrySet()) {
-      Health health = task.getValue();
-      if (health.leading()) {
-        active.add(task.getKey());
-      }
+    if (new Internals(client).isReal()) {
+      ClientHealth health = client.health();
       if (!health.healthy()) {
-        problems.add(task.getKey() + ": " + health.reason());
+        problems.add(health.reason());
       }
     }
+    List<String> active =
+        tasks.health().entrySet().stream()
+            .filter(task -> task.getValue().leading())
+            .map(Map.Entry::getKey)
+            .toList();
     return new Result(
         status(problems),
         Map.of("connected", client.isConnected(), "active", active, "problems", problems));

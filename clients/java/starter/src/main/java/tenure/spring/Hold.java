@@ -4,35 +4,42 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import tenure.Lease;
 import tenure.RefusedException;
 import tenure.TenureException;
 
-/** One thread's lease of a registry's lock, from its first lock to its last unlock. */
+/** One thread's lease of a registry's lock, until its last unlock has taken effect. */
 final class Hold implements OpenLocks.Section {
   private static final Log LOG = LogFactory.getLog(Hold.class);
   private static final long MARGIN_MS_MAX = 1_000;
   private static final Set<String> LOSS_CODES = Set.of("lost", "stale_token", "not_yours");
 
-  final Thread thread = Thread.currentThread();
+  private final Thread thread = Thread.currentThread();
 
   /** The locks that lack their unlock. Only {@code thread} uses it. */
-  int count;
+  private int count;
+
+  /** The unlocks that wait for the end of a transaction. JTA can end one on another thread. */
+  final AtomicInteger deferredUnlocks = new AtomicInteger();
 
   /**
    * Whether {@code thread} itself has had an exception since a renewal failed. Only it uses this.
    */
   boolean isOwnerTold;
 
+  private final String key;
   private final Lease lease;
-  private final Fencing.Scope scope;
   private final CompletableFuture<Void> done;
 
-  /** Removes this hold from its registry, and returns whether it was still there. */
-  private final Predicate<Hold> forget;
+  /** Is open while {@code count} is above 0. */
+  private Fencing.@Nullable Scope scope;
+
+  private final Predicate<Hold> removal;
 
   /** Until when the program may count on the lock, as of its lock or its last renewal. */
   private long promisedUntilNanos;
@@ -40,11 +47,11 @@ final class Hold implements OpenLocks.Section {
   /** Whether a renewal has failed. The program then knows of the loss, and may never unlock. */
   private volatile boolean isGivenUp;
 
-  Hold(String key, Lease lease, CompletableFuture<Void> done, Predicate<Hold> forget) {
+  Hold(String key, Lease lease, CompletableFuture<Void> done, Predicate<Hold> removal) {
+    this.key = key;
     this.lease = lease;
     this.done = done;
-    this.forget = forget;
-    scope = Fencing.enter(key, lease.token(), this::isHeld);
+    this.removal = removal;
     promisedUntilNanos = System.nanoTime() + lease.ttl().toNanos();
   }
 
@@ -53,8 +60,42 @@ final class Hold implements OpenLocks.Section {
     return lease;
   }
 
-  @Override
-  public boolean expectsUnlock() {
+  int count() {
+    return count;
+  }
+
+  /** The locks that no effective unlock has ended yet. */
+  int depth() {
+    return count + deferredUnlocks.get();
+  }
+
+  void enter() {
+    count++;
+    if (count == 1) {
+      scope = Fencing.enter(key, lease.token(), this::isHeld);
+    }
+  }
+
+  void exit() {
+    count--;
+    if (count == 0) {
+      closeScope();
+    }
+  }
+
+  /** Removes this hold from its registry, and returns whether it was still there. */
+  boolean forget() {
+    return removal.test(this);
+  }
+
+  private void closeScope() {
+    if (scope != null) {
+      scope.close();
+    }
+  }
+
+  /** False once the program was told of a loss, after which it need not unlock. */
+  boolean expectsUnlock() {
     return !isGivenUp;
   }
 
@@ -88,7 +129,7 @@ final class Hold implements OpenLocks.Section {
 
   /** Releases the lease. Returns false if it was lost. */
   boolean end() {
-    scope.close();
+    closeScope();
     done.complete(null);
     boolean wasHeld = isHeld();
     if (isGivenUp || isEnding()) {
@@ -114,7 +155,7 @@ final class Hold implements OpenLocks.Section {
       return false;
     }
     done.complete(null);
-    if (System.nanoTime() - promisedUntilNanos < 0 || !forget.test(this)) {
+    if (System.nanoTime() - promisedUntilNanos < 0 || !forget()) {
       return false;
     }
     LOG.warn("releasing " + lease.name() + ": " + thread + " ended without an unlock");

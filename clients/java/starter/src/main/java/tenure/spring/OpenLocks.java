@@ -1,6 +1,5 @@
 package tenure.spring;
 
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -19,7 +18,7 @@ import tenure.Lease;
 
 /**
  * Tracks the locks of the registry and of ShedLock until they are unlocked. It releases abandoned
- * locks, finds work that has outlived its lease, and makes a shutdown wait for the work.
+ * locks, shows their work to the client's watchdog, and makes a shutdown wait for the work.
  */
 final class OpenLocks implements SmartLifecycle, DisposableBean {
   private static final Log LOG = LogFactory.getLog(OpenLocks.class);
@@ -29,20 +28,16 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
   interface Section {
     Lease lease();
 
-    /** False once the program was told of a loss, after which it need not unlock. */
-    default boolean expectsUnlock() {
-      return true;
-    }
-
     /** Cleans up and returns true if an unlock is no longer expected. Must not block. */
     boolean endIfAbandoned();
   }
 
-  /** For each section, the last {@link System#nanoTime} at which its lease was seen held. */
-  private final Map<Section, Long> sections = new ConcurrentHashMap<>();
+  private final Internals internals;
+
+  /** Each future completes at the unlock of its section. */
+  private final Map<Section, CompletableFuture<Void>> sections = new ConcurrentHashMap<>();
 
   private final Set<CompletableFuture<Void>> work = ConcurrentHashMap.newKeySet();
-  private final TransactionWarning transactionWarning = new TransactionWarning();
   private final ScheduledExecutorService sweeper = daemon("tenure-open-locks-");
 
   /** Is separate, because an extend blocks its thread in an outage. */
@@ -50,7 +45,8 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
 
   private volatile boolean isRunning;
 
-  OpenLocks() {
+  OpenLocks(Internals internals) {
+    this.internals = internals;
     var _ = sweeper.scheduleWithFixedDelay(this::sweep, SWEEP_MS, SWEEP_MS, TimeUnit.MILLISECONDS);
   }
 
@@ -65,13 +61,23 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
     return scheduler;
   }
 
-  void locked(Section section) {
-    sections.put(section, System.nanoTime());
+  /** The section counts as work until its unlock, or until {@code done} completes. */
+  void locked(Section section, CompletableFuture<Void> done) {
+    var unlocked = new CompletableFuture<Void>();
+    sections.put(section, unlocked);
+    internals.ifReal(client -> {
+      Lease lease = section.lease();
+      String title = "the work under the lock \"" + lease.name() + "\"";
+      var watch = client.watchdog.watch(title, List.of(lease.internals()));
+      var _ = unlocked.runAfterEither(done, watch::end);
+    });
   }
 
   void unlocked(Section section) {
-    sections.remove(section);
-    transactionWarning.check(section.lease().name());
+    CompletableFuture<Void> unlocked = sections.remove(section);
+    if (unlocked != null) {
+      unlocked.complete(null);
+    }
   }
 
   /** A shutdown waits until the caller completes the result. */
@@ -81,26 +87,11 @@ final class OpenLocks implements SmartLifecycle, DisposableBean {
     return done;
   }
 
-  /** Describes each lock whose work still runs one ttl after a loss. */
-  List<String> problems() {
-    List<String> problems = new ArrayList<>();
-    for (Map.Entry<Section, Long> entry : sections.entrySet()) {
-      Lease lease = entry.getKey().lease();
-      boolean isLost = !lease.isHeld() && entry.getKey().expectsUnlock();
-      if (isLost && System.nanoTime() - entry.getValue() > lease.ttl().toNanos()) {
-        problems.add(lease.name() + ": the work still runs one ttl after its lock was lost");
-      }
-    }
-    return problems;
-  }
-
   private void sweep() {
     work.removeIf(CompletableFuture::isDone);
     for (Section section : List.copyOf(sections.keySet())) {
       if (section.endIfAbandoned()) {
         sections.remove(section);
-      } else if (section.lease().isHeld()) {
-        sections.replace(section, System.nanoTime());
       }
     }
   }

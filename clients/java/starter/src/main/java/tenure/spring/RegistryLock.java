@@ -54,13 +54,7 @@ class RegistryLock implements Lock {
 
   @Override
   public void unlock() {
-    try {
-      if (oldLock != null) {
-        oldLock.unlock();
-      }
-    } finally {
-      leases.exit(name);
-    }
+    leases.exit(name, oldLock == null ? () -> {} : oldLock::unlock);
   }
 
   @Override

@@ -18,7 +18,7 @@ import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.Assert;
 import tenure.JobOptions;
 import tenure.LeadOptions;
-import tenure.Run;
+import tenure.ScheduledRun;
 import tenure.Task;
 import tenure.Tenure;
 import tenure.Term;
@@ -69,9 +69,9 @@ final class TaskParser {
   private Definition leader(BeanMethod method, TenureLeader leader) {
     method.checkAccepts(Term.class);
     String name = required("name", leader.value(), Function.identity());
-    Duration restartAfter = required("restartAfter", leader.restartAfter(), TaskParser::duration);
-    var options =
-        new Options<>(LeadOptions.defaults().restartAfter(restartAfter).outlastRefusals());
+    var options = new Options<>(LeadOptions.defaults().outlastRefusals());
+    options.set(
+        "restartAfter", leader.restartAfter(), TaskParser::duration, LeadOptions::restartAfter);
     options.set("proclaim", leader.proclaim(), Function.identity(), LeadOptions::value);
     options.set("ttl", leader.ttl(), TaskParser::duration, LeadOptions::ttl);
     options.set("stopMargin", leader.stopMargin(), TaskParser::duration, LeadOptions::stopMargin);
@@ -95,7 +95,7 @@ final class TaskParser {
   }
 
   private Optional<Definition> job(BeanMethod method, TenureJob job) {
-    method.checkAccepts(Run.class);
+    method.checkAccepts(ScheduledRun.class);
     String cron = required("cron", job.cron(), TaskParser::cron);
     if (cron.equals(Scheduled.CRON_DISABLED)) {
       return Optional.empty();

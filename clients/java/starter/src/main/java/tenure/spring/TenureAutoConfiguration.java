@@ -56,8 +56,8 @@ public final class TenureAutoConfiguration {
   }
 
   @Bean
-  OpenLocks tenureOpenLocks() {
-    return new OpenLocks();
+  OpenLocks tenureOpenLocks(Tenure client) {
+    return new OpenLocks(new Internals(client));
   }
 
   @Bean
@@ -72,8 +72,8 @@ public final class TenureAutoConfiguration {
   }
 
   @Bean
-  HealthCheck tenureHealthCheck(Tenure client, AnnotatedTasks tasks, OpenLocks locks) {
-    return new HealthCheck(client, tasks, locks);
+  HealthCheck tenureHealthCheck(Tenure client, AnnotatedTasks tasks) {
+    return new HealthCheck(client, tasks);
   }
 
   @Configuration(proxyBeanMethods = false)

@@ -6,13 +6,13 @@ import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 import org.springframework.aot.hint.annotation.Reflective;
-import tenure.Run;
+import tenure.ScheduledRun;
 
 /**
  * Runs a bean's method at each time of a schedule, on one replica.
  *
- * <p>The method is void, and takes a {@link Run} or nothing. If it throws an exception, another
- * replica tries. A loss of the lease interrupts its thread.
+ * <p>The method is void, and takes a {@link ScheduledRun} or nothing. If it throws an exception,
+ * another replica tries. Its thread is interrupted at a revoke, and before a loss of the lease.
  *
  * <p>All attributes resolve <code>${…}</code>. A duration has a unit, as in {@code 30s}.
  */

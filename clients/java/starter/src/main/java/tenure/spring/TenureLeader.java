@@ -12,8 +12,8 @@ import tenure.Term;
  * Runs a bean's method on one replica at a time, for the whole life of the application.
  *
  * <p>The method is void, and takes a {@link Term} or nothing. It must work until its thread is
- * interrupted, which happens at a loss of the lease and at a shutdown. If it throws an exception or
- * returns earlier, the replica logs that, releases the lease, and campaigns again.
+ * interrupted, which happens at a revoke, at a shutdown, and before a loss. If it throws or returns
+ * earlier, the replica logs that, releases the lease, and campaigns again.
  *
  * <p>All attributes resolve <code>${…}</code>. A duration has a unit, as in {@code 30s}.
  */
@@ -31,9 +31,9 @@ public @interface TenureLeader {
   /** The lease's ttl. The default is {@code tenure.ttl}. */
   String ttl() default "";
 
-  /** The time that the method needs to stop, at most half of the ttl. The default is none. */
+  /** The time that the method needs to stop. The default is a fifth of the ttl. */
   String stopMargin() default "";
 
-  /** The pause between a failure and this replica's next campaign. */
-  String restartAfter() default "1s";
+  /** The pause between a failure and this replica's next campaign. The default is 5 s. */
+  String restartAfter() default "";
 }

@@ -22,6 +22,8 @@ import tenure.UnavailableException;
 /**
  * ShedLock's locks as leases. {@code lockAtMostFor} is the lease's limit, and the rest of {@code
  * lockAtLeastFor} becomes a cooldown. Both count on the monotonic clock.
+ *
+ * <p>As with ShedLock's own providers, nothing stops a job, and an unlock waits for no transaction.
  */
 final class TenureLockProvider implements ExtensibleLockProvider {
   private static final Log LOG = LogFactory.getLog(TenureLockProvider.class);
@@ -95,14 +97,14 @@ final class TenureLockProvider implements ExtensibleLockProvider {
       } finally {
         if (oldLock == null) {
           // Nothing ran here, so a cooldown could only suppress a later tick.
-          lease.close();
+          lease.internals().releaseAfterWork();
         }
       }
       if (oldLock == null) {
         return Optional.empty();
       }
       if (!lease.isHeld()) {
-        lease.close();
+        var _ = lease.releaseAsync();
         oldLock.unlock();
         throw new UnavailableException(
             lease.name() + " ended during the wait for the old provider, so the job did not run");
@@ -110,7 +112,7 @@ final class TenureLockProvider implements ExtensibleLockProvider {
     }
     var job = new Job(configuration.getName(), lease, oldLock, done);
     job.setTimes(startNanos, configuration.getLockAtMostFor(), configuration.getLockAtLeastFor());
-    locks.locked(job);
+    locks.locked(job, done);
     return Optional.of(new Handle(job));
   }
 

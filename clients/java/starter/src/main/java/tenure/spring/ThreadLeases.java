@@ -23,6 +23,10 @@ import tenure.TenureException;
  * <p>LockRegistryLeaderInitiator re-enters its lock as a heartbeat. After an exception, it unlocks
  * and only then steps down. So a re-entry throws shortly before belief ends, and the following
  * unlock does not wait for the cluster.
+ *
+ * <p>A last unlock inside a transaction takes effect at the transaction's end. The next holder
+ * could otherwise read the data before the commit, and overwrite it. Until then, the thread can
+ * lock again without a wait.
  */
 final class ThreadLeases {
   private record Owner(Thread thread, String name) {}
@@ -50,36 +54,68 @@ final class ThreadLeases {
         throw new CannotAcquireLockException(
             "cannot re-enter " + name + ": its renewal has failed");
       }
-      end(owner, hold);
+      end(hold);
       hold = null;
     }
     if (hold == null) {
       // A waiter also delays a shutdown, or its work could start while the DataSource closes.
       CompletableFuture<Void> waiting = locks.beginWork();
+      CompletableFuture<Void> done;
       try {
         Optional<Lease> lease = acquire(name, wait, ttl == null ? defaults : defaults.ttl(ttl));
         if (lease.isEmpty()) {
           return false;
         }
-        hold = new Hold(key, lease.get(), locks.beginWork(), it -> holds.remove(owner, it));
+        done = locks.beginWork();
+        hold = new Hold(key, lease.get(), done, it -> holds.remove(owner, it));
       } finally {
         waiting.complete(null);
       }
       holds.put(owner, hold);
-      locks.locked(hold);
+      locks.locked(hold, done);
     } else if (hold.isEnding()) {
       throw new CannotAcquireLockException(
           "cannot re-enter " + name + ": its lease is lost or about to end");
     }
-    hold.count++;
+    hold.enter();
     return true;
   }
 
-  /** Unlocks once. The last unlock throws if the lease was lost. */
-  void exit(String name) {
-    if (!exitOnce(name)) {
+  /** Unlocks once, after {@code unlockOld}. The last unlock throws if the lease was lost. */
+  void exit(String name, Runnable unlockOld) {
+    Hold hold = holds.get(new Owner(Thread.currentThread(), name));
+    if (hold != null && hold.count() == 1 && hold.isHeld() && Transactions.isWriting()) {
+      deferExit(hold, unlockOld);
+      return;
+    }
+    try {
+      unlockOld.run();
+    } finally {
+      checkNotLost(name, exitOnce(name));
+    }
+  }
+
+  private void deferExit(Hold hold, Runnable unlockOld) {
+    Transactions.atEnd(
+        () -> checkNotLost(hold.lease().name(), hold.isHeld()), () -> finishExit(hold, unlockOld));
+    hold.deferredUnlocks.incrementAndGet();
+    hold.exit();
+  }
+
+  private void finishExit(Hold hold, Runnable unlockOld) {
+    hold.deferredUnlocks.decrementAndGet();
+    try {
+      unlockOld.run();
+    } finally {
+      checkNotLost(hold.lease().name(), hold.depth() > 0 || end(hold));
+    }
+  }
+
+  private static void checkNotLost(String name, boolean wasHeld) {
+    if (!wasHeld) {
       throw new ConcurrentModificationException(
-          name + " was lost before its unlock, so another holder may have worked at the same time");
+          name
+              + " was lost before its release, so another holder may have worked at the same time");
     }
   }
 
@@ -128,18 +164,21 @@ final class ThreadLeases {
   /** Returns false if this was the last unlock, and the lease was lost. */
   private boolean exitOnce(String name) {
     Hold hold = current(name);
-    hold.count--;
-    return hold.count > 0 || end(new Owner(hold.thread, name), hold);
+    hold.exit();
+    if (hold.depth() == 0) {
+      return end(hold);
+    }
+    return hold.count() > 0 || hold.isHeld();
   }
 
-  private boolean end(Owner owner, Hold hold) {
-    holds.remove(owner);
+  private boolean end(Hold hold) {
+    hold.forget();
     locks.unlocked(hold);
     return hold.end();
   }
 
   boolean isReentered(String name) {
-    return current(name).count > 1;
+    return current(name).depth() > 1;
   }
 
   boolean isHeld(String name) {
@@ -148,7 +187,7 @@ final class ThreadLeases {
 
   private Hold current(String name) {
     Hold hold = holds.get(new Owner(Thread.currentThread(), name));
-    if (hold == null) {
+    if (hold == null || hold.count() == 0) {
       throw new IllegalStateException("this thread does not hold " + name);
     }
     return hold;

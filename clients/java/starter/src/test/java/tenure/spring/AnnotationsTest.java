@@ -23,6 +23,7 @@ import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.Scheduled;
 import tenure.Run;
+import tenure.ScheduledRun;
 import tenure.Tenure;
 import tenure.Term;
 import tenure.testing.TenureExtension;
@@ -66,6 +67,28 @@ class AnnotationsTest {
         });
   }
 
+  @Test
+  void stuckWorkOfADirectCallIsDown(TestServer server) {
+    var end = new CompletableFuture<Boolean>();
+    application()
+        .run(context -> {
+          var started = new CompletableFuture<Boolean>();
+          context
+              .getBean(Tenure.class)
+              .lead(
+                  "direct",
+                  term -> {
+                    started.complete(true);
+                    end.join();
+                  });
+          until(started::isDone);
+          server.lose("direct");
+          until(() -> health(context).equals("DOWN"));
+          end.complete(true);
+          until(() -> health(context).equals("UP"));
+        });
+  }
+
   static class Report {
     @TenureJob(
         name = "report",
@@ -73,7 +96,8 @@ class AnnotationsTest {
         zone = "${zone:UTC}",
         attempts = "${attempts:}",
         finishWithin = "${finish:}")
-    public void write(Run run) {
+    public void write(ScheduledRun run) {
+      assertThat(run.scheduledAt()).isNotNull();
       assertThat(Fencing.token()).isEqualTo(run.token());
     }
   }

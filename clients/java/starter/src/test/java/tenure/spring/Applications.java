@@ -20,6 +20,10 @@ final class Applications {
 
   /** The long times keep a busy machine from causing a loss or an outage. */
   static ApplicationContextRunner application() {
+    return withDefaultOutageTimeout().withPropertyValues("tenure.registry.outage-timeout=5m");
+  }
+
+  static ApplicationContextRunner withDefaultOutageTimeout() {
     return new ApplicationContextRunner()
         .withConfiguration(AutoConfigurations.of(TenureAutoConfiguration.class))
         .withPropertyValues("tenure.ttl=1m", "tenure.request-timeout=30s");

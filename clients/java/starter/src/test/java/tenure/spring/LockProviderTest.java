@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static tenure.spring.Applications.application;
+import static tenure.spring.Applications.health;
 import static tenure.spring.Applications.isFree;
 import static tenure.spring.Applications.tokenOf;
 import static tenure.spring.Applications.until;
@@ -79,6 +80,25 @@ class LockProviderTest {
           assertThat(log).contains("shedlock/most: the job outlived its lock");
           // Spring's logging writes to stdout, and the JDK's to stderr.
           until(() -> log.getOut().contains("has reached its limit"));
+        });
+  }
+
+  @Test
+  void onlyALossBeforeTheLimitAffectsTheHealth(TestServer server) {
+    application()
+        .run(context -> {
+          SimpleLock over =
+              lock(context, "over", Duration.ofMillis(200), Duration.ZERO).orElseThrow();
+          until(() -> isFree("shedlock/over"));
+          SimpleLock lost = lock(context, "lost", LONG, Duration.ZERO).orElseThrow();
+          server.lose("shedlock/lost");
+          until(() -> health(context).equals("DOWN"));
+          assertThat(context.getBean(HealthCheck.class).liveness().details().toString())
+              .contains("shedlock/lost")
+              .doesNotContain("shedlock/over");
+          lost.unlock();
+          assertThat(health(context)).isEqualTo("UP");
+          over.unlock();
         });
   }
 

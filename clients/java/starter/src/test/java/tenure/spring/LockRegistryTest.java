@@ -17,8 +17,6 @@ import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ApplicationContext;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.integration.leader.DefaultCandidate;
@@ -27,12 +25,11 @@ import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.DistributedLock;
 import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
 import tenure.Tenure;
 import tenure.testing.TenureExtension;
 import tenure.testing.TestServer;
 
-@ExtendWith({TenureExtension.class, OutputCaptureExtension.class})
+@ExtendWith(TenureExtension.class)
 class LockRegistryTest {
   static Lock obtain(ApplicationContext context, String key) {
     return context.getBean(LockRegistry.class).obtain(key);
@@ -147,23 +144,6 @@ class LockRegistryTest {
           until(() -> initiator.getContext().isLeader());
           initiator.destroy();
           until(() -> isFree("initiator"));
-        });
-  }
-
-  @Test
-  void unlockInsideATransactionWarns(CapturedOutput log) {
-    application()
-        .run(context -> {
-          Lock lock = obtain(context, "account");
-          assertThat(lock.tryLock()).isTrue();
-          lock.unlock();
-          assertThat(log).doesNotContain("inside a transaction");
-          assertThat(lock.tryLock()).isTrue();
-          TransactionSynchronizationManager.initSynchronization();
-          TransactionSynchronizationManager.setActualTransactionActive(true);
-          lock.unlock();
-          TransactionSynchronizationManager.clear();
-          assertThat(log).contains("account is unlocked inside a transaction");
         });
   }
 

@@ -7,8 +7,10 @@ import static tenure.spring.Applications.health;
 import static tenure.spring.Applications.isFree;
 import static tenure.spring.Applications.readiness;
 import static tenure.spring.Applications.until;
+import static tenure.spring.Applications.withDefaultOutageTimeout;
 import static tenure.spring.LockRegistryTest.obtain;
 
+import java.time.Duration;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -16,6 +18,7 @@ import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.dao.CannotAcquireLockException;
+import tenure.LockOptions;
 import tenure.Tenure;
 import tenure.testing.TenureExtension;
 import tenure.testing.TestServer;
@@ -39,11 +42,10 @@ class OutageTest {
 
   @Test
   void outageTimeoutEndsOnlyAWaitThroughAnOutage(TestServer server, Tenure other) {
-    application()
-        .withPropertyValues("tenure.registry.outage-timeout=5s")
+    withDefaultOutageTimeout()
         .run(context -> {
           Lock lock = obtain(context, "outage");
-          try (var held = other.lock("outage")) {
+          try (var held = other.lock("outage", LockOptions.defaults().ttl(Duration.ofMinutes(5)))) {
             FutureTask<Boolean> waiter = lockInThread(lock);
             assertThatThrownBy(() -> waiter.get(7, TimeUnit.SECONDS))
                 .isInstanceOf(TimeoutException.class);
@@ -67,7 +69,7 @@ class OutageTest {
   }
 
   @Test
-  void lockWaitsThroughAnOutageByDefault(TestServer server) {
+  void lockWaitsThroughAShorterOutage(TestServer server) {
     application()
         .withPropertyValues("tenure.request-timeout=200ms")
         .run(context -> {

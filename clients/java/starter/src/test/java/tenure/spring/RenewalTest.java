@@ -173,8 +173,8 @@ class RenewalTest {
                 registry(context).renewLock("long", Duration.ofMinutes(1));
               };
           onOtherThread(Executors.callable(take));
-          try (var shorter = server.builder().ttl(ttl).open();
-              var clock = shorter.lock("long-clock")) {
+          try (var shorter = server.builder().ttl(ttl).open()) {
+            var clock = shorter.lock("long-clock");
             server.stop();
             until(() -> !clock.isHeld());
             server.resume();

@@ -23,6 +23,7 @@ import org.springframework.aot.hint.RuntimeHints;
 import org.springframework.aot.hint.annotation.ReflectiveRuntimeHintsRegistrar;
 import org.springframework.aot.hint.predicate.RuntimeHintsPredicates;
 import tenure.Run;
+import tenure.ScheduledRun;
 import tenure.Tenure;
 import tenure.Term;
 import tenure.testing.TenureExtension;
@@ -130,9 +131,10 @@ class SpringToolsTest {
   void unitTestBuildsATermAndARun() {
     var loss = new CompletableFuture<Void>();
     Term term = Term.forTest("relay", 7, loss);
-    Run run = Run.forTest("report", 8, "night", Instant.EPOCH, loss);
-    assertThat(List.of(term.name(), term.token(), run.key(), run.scheduledAt().orElseThrow()))
+    ScheduledRun run = Run.forTest("report", 8, "night", Instant.EPOCH, loss);
+    assertThat(List.of(term.name(), term.token(), run.key(), run.scheduledAt()))
         .containsExactly("relay", 7L, "night", Instant.EPOCH);
+    assertThat(Run.forTest("migrate", 9, "v2", loss).key()).isEqualTo("v2");
     assertThat(term.isHeld() && !run.isCancelled()).isTrue();
     loss.complete(null);
     term.awaitCancellation();

@@ -32,6 +32,9 @@ public final class Grant {
   /** Done soon after the belief has ended. */
   public final Promise<Boolean> ended = new Promise<>();
 
+  /** Done when the first extend is due, which is always before the stop margin. */
+  public final Promise<Boolean> firstExtendDue = new Promise<>();
+
   private final Leases leases;
   private final Session session;
   private final JsonObject identity;
@@ -89,6 +92,11 @@ public final class Grant {
   /** Whether the cluster has reported a revoke. */
   public boolean isRevoked() {
     return isRevoked;
+  }
+
+  /** Whether the program has ended the belief itself, by a release or a limit. */
+  public boolean isRetired() {
+    return isRetired;
   }
 
   /** A new body with the fields that name this grant. */
@@ -155,6 +163,27 @@ public final class Grant {
     return released;
   }
 
+  /** Releases, and waits for one request timeout. False if the grant was lost before this call. */
+  public boolean releaseAfterWork() {
+    boolean wasHeld = remaining() > 0;
+    release(0);
+    if (!wasHeld) {
+      return false;
+    }
+    try {
+      awaitRelease(session.deadline());
+    } catch (Failure failure) {
+      // A revoke can precede the belief's end, but an expiry cannot.
+      if (failure.kind() == Failure.Kind.REFUSED
+          && failure.isGrantGone()
+          && !failure.hasEnd("expired")) {
+        return false;
+      }
+      Log.warn("could not release " + this + ": " + failure.getMessage());
+    }
+    return true;
+  }
+
   /** Waits for the release until the deadline. It continues in the background after that. */
   public void awaitRelease(long deadline) throws Failure {
     if (!released.await(deadline)) {
@@ -207,6 +236,7 @@ public final class Grant {
   }
 
   private void extendNow() {
+    firstExtendDue.complete(true);
     needsAnotherExtend = extend != null;
     if (needsAnotherExtend || ending.isDone() || belief.remaining(Clock.now()) == 0) {
       return;

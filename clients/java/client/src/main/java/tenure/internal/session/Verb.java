@@ -10,6 +10,7 @@ public enum Verb {
   RELEASE("release", "released", Lane.RELEASE),
   PLAN("plan", "plan", Lane.READ),
   MAY_START("may_start", "verdict", Lane.READ),
+  STUCK("stuck", "done", Lane.READ),
   REGISTER_JOB("register_job", "done", Lane.REPORT),
   REPORT_ATTEMPT("report_attempt", "done", Lane.REPORT);
 

@@ -1,6 +1,7 @@
 package tenure.internal.work;
 
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import tenure.internal.lease.Request;
 import tenure.internal.loop.Clock;
@@ -10,7 +11,7 @@ import tenure.internal.loop.Promise;
 import tenure.internal.loop.Threads;
 import tenure.internal.session.Session;
 
-/** A leader, a schedule or a single job, from its start until it has released its leases. */
+/** A leader, a schedule, a job or a lock with work, until it has released its leases. */
 public abstract class Activity<T> {
   /** The result. */
   public final Promise<T> done = new Promise<>();
@@ -73,17 +74,16 @@ public abstract class Activity<T> {
     return execution != null && execution.isCurrentThread();
   }
 
+  /** Why this activity will not run again, if it has failed. */
+  public @Nullable String failure() {
+    Failure failure = done.failure();
+    return failure == null ? null : this + " has failed: " + failure.getMessage();
+  }
+
   /** Why a restart of the program would help, if it would. */
   public @Nullable String fault() {
-    Failure failure = done.failure();
-    if (failure != null) {
-      return this + " has failed: " + failure.getMessage();
-    }
     Execution execution = running;
-    if (execution != null && execution.timeSinceLoss() >= request.ttl()) {
-      return this + " still runs, more than a ttl after its lease was lost";
-    }
-    return null;
+    return execution == null ? failure() : execution.problem();
   }
 
   @Override
@@ -99,10 +99,10 @@ public abstract class Activity<T> {
   }
 
   /** Runs the work, and returns when it has ended. */
-  Execution.End execute(Execution execution) {
+  Execution.End execute(Execution execution, Function<Execution, Execution.End> run) {
     running = execution;
     try {
-      return execution.supervise();
+      return run.apply(execution);
     } finally {
       running = null;
     }

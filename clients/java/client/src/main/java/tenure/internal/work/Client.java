@@ -26,6 +26,9 @@ public final class Client {
   /** The claims and grants. */
   public final Leases leases;
 
+  /** Finds stuck work. */
+  public final Watchdog watchdog;
+
   /** Learns of the waits for locks. */
   public volatile WaitObserver waitObserver = WaitObserver.NONE;
 
@@ -42,6 +45,7 @@ public final class Client {
     this.session = session;
     this.isBarredInTests = isBarredInTests;
     leases = new Leases(session);
+    watchdog = new Watchdog(session);
     turns = new Turns(session.loop);
   }
 

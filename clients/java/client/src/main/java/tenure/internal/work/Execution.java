@@ -14,8 +14,8 @@ import tenure.internal.loop.Threads;
 /**
  * One run of the program's work under its leases. Public methods are thread-safe.
  *
- * <p>The work gets a new platform thread. An interrupt then reaches no other code, and does not
- * abandon a database call that later commits, as it would on a virtual thread.
+ * <p>One thread runs the work, and another supervises it. A leader or a job gets a new platform
+ * thread. A lock's work stays on its caller's thread, which gets no interrupt after the work's end.
  */
 public final class Execution implements TermState {
   /** Work that ends this long after its time limit has ignored the cancellation. */
@@ -37,20 +37,26 @@ public final class Execution implements TermState {
     TIME_LIMIT
   }
 
+  private final Promise<Boolean> leaseEnding = new Promise<>();
   private final Promise<Boolean> leaseEnded = new Promise<>();
   private final Activity<?> activity;
   private final String title;
   private final List<Grant> grants;
   private final long maxTime;
-  private final Thread thread;
+  private final Body body;
+  private final Watchdog.Watch watch;
   private final AtomicReference<@Nullable End> end = new AtomicReference<>();
   private final Promise<Boolean> returned = new Promise<>();
 
-  /** Done when the thread has got its interrupt, or will get none. */
+  /** Done when the work was asked to stop, or has ended. */
   private final Promise<Boolean> cancelled = new Promise<>();
 
   private volatile @Nullable Throwable error;
-  private volatile long lostAt = Clock.NEVER;
+
+  /** The thread of the work, while that runs. */
+  private volatile @Nullable Thread thread;
+
+  private volatile boolean hasInterrupted;
 
   /** The first grant is the one whose token the work sees. */
   Execution(Activity<?> activity, String title, List<Grant> grants, long maxTime, Body body) {
@@ -58,11 +64,15 @@ public final class Execution implements TermState {
     this.title = title;
     this.grants = grants;
     this.maxTime = maxTime;
-    thread = Threads.create("tenure-work-" + activity.request.name(), () -> work(body));
-    thread.setContextClassLoader(activity.classLoader);
+    this.body = body;
+    watch = activity.client.watchdog.watch(title, grants);
+    for (Grant grant : grants) {
+      grant.ending.onDone(() -> leaseEnding.complete(true));
+      grant.ended.onDone(() -> leaseEnded.complete(true));
+    }
   }
 
-  /** The lease of the election or job. */
+  /** The lease of the election, job or lock. */
   private Grant grant() {
     return grants.get(0);
   }
@@ -96,17 +106,17 @@ public final class Execution implements TermState {
   public void awaitCancellation() {
     cancelled.await(Clock.NEVER);
     if (isCurrentThread()) {
-      Thread.interrupted();
+      clearOwnInterrupt();
     }
   }
 
   boolean isCurrentThread() {
-    return thread.equals(Thread.currentThread());
+    return Thread.currentThread().equals(thread);
   }
 
-  /** Negative while the leases are held. */
-  long timeSinceLoss() {
-    return Clock.now() - lostAt;
+  /** Null unless the work is stuck. */
+  @Nullable String problem() {
+    return watch.problem();
   }
 
   /** What the work has thrown. */
@@ -114,21 +124,16 @@ public final class Execution implements TermState {
     return error;
   }
 
-  /** Starts the work, cancels it if necessary, and returns when it has ended. */
-  End supervise() {
-    for (Grant grant : grants) {
-      grant.ended.onDone(() -> leaseEnded.complete(true));
-    }
-    leaseEnded.onDone(() -> lostAt = Clock.now());
+  /** Supervises the work on this thread, and returns when it has ended. */
+  End runOnNewThread() {
     long limitAt = Clock.now() + maxTime;
-    thread.start();
+    Thread worker = Threads.create("tenure-work-" + activity.request.name(), this::work);
+    worker.setContextClassLoader(activity.classLoader);
+    thread = worker;
+    worker.start();
     try {
-      End cause = awaitCause(limitAt);
-      if (end.compareAndSet(null, cause)) {
-        cancel(cause);
-      }
+      supervise(limitAt);
     } finally {
-      cancelled.complete(true);
       // The caller releases the leases next.
       returned.await(Clock.NEVER);
     }
@@ -144,17 +149,53 @@ public final class Execution implements TermState {
     return result;
   }
 
-  private End awaitCause(long limitAt) {
-    // A revoked leader steps down at once. A revoked job may finish while its lease lasts.
-    Promise<?> notice = activity.request.isCandidate() ? grant().ending : leaseEnded;
+  /** Runs the work. Most locks end before their first extend, and need no supervisor. */
+  End runOnThisThread() {
+    thread = Thread.currentThread();
+    Promise<Boolean> needsSupervisor = new Promise<>();
+    needsSupervisor.onDone(this::startSupervisor);
+    for (Promise<?> event : List.of(grant().firstExtendDue, leaseEnding, activity.stopped)) {
+      event.onDone(() -> needsSupervisor.complete(true));
+    }
+    work();
+    return Objects.requireNonNull(end.get());
+  }
 
+  private void startSupervisor() {
+    if (!returned.isDone()) {
+      Threads.POOL.execute(() -> supervise(Clock.NEVER));
+    }
+  }
+
+  private void supervise(long limitAt) {
+    End cause = awaitCause(limitAt);
+    if (!end.compareAndSet(null, cause)) {
+      return;
+    }
+    watch.onStop();
+    // An interrupt makes a virtual thread abandon its database call, which could then commit after
+    // the release. So that thread gets its interrupt only once there is no lease to release.
+    Thread worker = thread;
+    boolean isPostponed = worker != null && worker.isVirtual() && isHeld();
+    if (!isPostponed) {
+      interrupt();
+    }
+    cancelled.complete(true);
+    logCancellation(cause);
+    if (isPostponed) {
+      returned.await(Clock.NEVER, leaseEnded);
+      interrupt();
+    }
+  }
+
+  private End awaitCause(long limitAt) {
     while (!returned.isDone()) {
       long remaining = remaining();
       long now = Clock.now();
       boolean isStopped = activity.stopped.isDone();
       long shutdownAt = activity.finishBy.get();
       long marginAt = now + remaining - activity.request.margin();
-      if (notice.isDone() || remaining == 0) {
+      if (leaseEnding.isDone() || remaining == 0) {
         return unlessRevoked(End.LOSS);
       } else if (now >= marginAt) {
         return unlessRevoked(End.MARGIN);
@@ -165,17 +206,35 @@ public final class Execution implements TermState {
       }
       long next = Collections.min(List.of(now + Clock.POLL_MS, marginAt, limitAt, shutdownAt));
       if (isStopped) {
-        returned.await(next, notice);
+        returned.await(next, leaseEnding);
       } else {
-        returned.await(next, notice, activity.stopped);
+        returned.await(next, leaseEnding, activity.stopped);
       }
     }
     return End.BY_ITSELF;
   }
 
-  private void cancel(End cause) {
-    thread.interrupt();
-    cancelled.complete(true);
+  private synchronized void interrupt() {
+    Thread worker = thread;
+    if (worker != null) {
+      hasInterrupted = true;
+      worker.interrupt();
+    }
+  }
+
+  private void clearOwnInterrupt() {
+    if (hasInterrupted) {
+      Thread.interrupted();
+    }
+  }
+
+  /** The thread goes on to other code, which no interrupt of ours may reach. */
+  private synchronized void leaveThread() {
+    thread = null;
+    clearOwnInterrupt();
+  }
+
+  private void logCancellation(End cause) {
     if (cause == End.TIME_LIMIT) {
       Log.warn(title + " is cancelled: it has reached its " + Reasons.timeLimit(maxTime));
     } else if (cause == End.SHUTDOWN && !activity.request.isCandidate()) {
@@ -188,7 +247,7 @@ public final class Execution implements TermState {
     }
   }
 
-  private void work(Body body) {
+  private void work() {
     try {
       if (isHeld()) {
         body.run(this);
@@ -199,6 +258,9 @@ public final class Execution implements TermState {
     try {
       end.compareAndSet(null, endAtReturn());
     } finally {
+      leaveThread();
+      watch.end();
+      cancelled.complete(true);
       returned.complete(true);
     }
   }

@@ -57,7 +57,7 @@ final class JobAttempt {
     long maxTime = Objects.requireNonNullElse(job.maxTime(), Clock.NEVER);
     Execution execution =
         new Execution(runner, title, grants, maxTime, job.body().apply(occurrence));
-    Execution.End end = runner.execute(execution);
+    Execution.End end = runner.execute(execution, Execution::runOnNewThread);
 
     switch (end) {
       case BY_ITSELF -> finish(execution.error());

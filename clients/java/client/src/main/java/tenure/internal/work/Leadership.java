@@ -1,7 +1,6 @@
 package tenure.internal.work;
 
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 import tenure.internal.lease.Grant;
 import tenure.internal.lease.Request;
 import tenure.internal.loop.Clock;
@@ -18,12 +17,11 @@ public final class Leadership extends Activity<Boolean> {
   /** An operator can end a cooldown early. */
   private static final long COOLDOWN_POLL_MS = 5_000;
 
-  private final @Nullable Long restartAfter;
+  private final long restartAfter;
   private final Execution.Body body;
 
-  /** Without {@code restartAfter}, a failure of the work is final. */
-  public Leadership(
-      Client client, Request request, @Nullable Long restartAfter, Execution.Body body) {
+  /** {@code restartAfter} is the pause after a failure of the work. */
+  public Leadership(Client client, Request request, long restartAfter, Execution.Body body) {
     super(client, request, 0);
     this.restartAfter = restartAfter;
     this.body = body;
@@ -77,22 +75,36 @@ public final class Leadership extends Activity<Boolean> {
 
   private void serve(Grant grant) {
     Execution execution = new Execution(this, toString(), List.of(grant), Clock.NEVER, body);
+    Throwable error;
     try {
-      if (stopped.isDone() || execute(execution) != Execution.End.BY_ITSELF) {
+      if (stopped.isDone()
+          || execute(execution, Execution::runOnNewThread) != Execution.End.BY_ITSELF) {
         return;
+      }
+      error = execution.error();
+      if (error != null) {
+        reportFailure(grant, error);
       }
     } finally {
       grant.release(0).await(session.deadline());
     }
-    Throwable error = execution.error();
     if (error == null) {
       done.complete(true);
-    } else if (restartAfter == null) {
-      Log.error(this + " has failed: " + Reasons.withRootCause(error), error);
-      done.fail(new Failure(error));
     } else {
-      Log.error(this + " has failed, and campaigns again: " + Reasons.withRootCause(error), error);
       pause(restartAfter);
+    }
+  }
+
+  /** The cluster shows the last value of a term as the error of an unstable election. */
+  private void reportFailure(Grant grant, Throwable error) {
+    Log.error(this + " has failed, and campaigns again: " + Reasons.withRootCause(error), error);
+    if (request.value() != null) {
+      return;
+    }
+    try {
+      grant.setValue("failing: " + Reasons.ofError(error, false));
+    } catch (Failure | InterruptedException _) {
+      // The cluster counts the term without its error too.
     }
   }
 

@@ -1,6 +1,7 @@
 package tenure.internal.work;
 
 import java.time.Instant;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import tenure.internal.json.JsonObject;
 import tenure.internal.loop.Clock;
@@ -19,8 +20,9 @@ public record Occurrence(String key, long remember, long waitUntil, @Nullable Js
         plan.object("due").string("key"), plan.number("remember_ms"), waitUntil, plan);
   }
 
-  /** Its time, if the job has a schedule. */
-  public @Nullable Instant scheduledAt() {
-    return plan == null ? null : Instant.ofEpochMilli(plan.object("due").number("scheduled_at_ms"));
+  /** Its time. Only for a job with a schedule. */
+  public Instant scheduledAt() {
+    JsonObject due = Objects.requireNonNull(plan).object("due");
+    return Instant.ofEpochMilli(due.number("scheduled_at_ms"));
   }
 }

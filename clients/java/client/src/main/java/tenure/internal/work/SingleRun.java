@@ -2,6 +2,7 @@ package tenure.internal.work;
 
 import tenure.internal.loop.Clock;
 import tenure.internal.loop.Failure;
+import tenure.internal.loop.Log;
 
 /** One call of {@code onceFor}. */
 public final class SingleRun extends JobRunner<JobRunner.Result> {
@@ -39,6 +40,10 @@ public final class SingleRun extends JobRunner<JobRunner.Result> {
     try {
       done.complete(run(occurrence));
     } catch (Failure failure) {
+      // The caller gets a checked exception, and may not expect a bug in it.
+      if (failure.getCause() instanceof Error bug) {
+        Log.error(title(occurrence) + " failed: " + Reasons.withRootCause(bug), bug);
+      }
       boolean isClosed = failure.kind() == Failure.Kind.CANCELLED && client.isClosing();
       done.fail(isClosed ? Failure.closed().explain(failure.getMessage()) : failure);
     }

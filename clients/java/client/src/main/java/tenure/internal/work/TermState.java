@@ -2,9 +2,9 @@ package tenure.internal.work;
 
 import tenure.internal.loop.Promise;
 
-/** What a leader's or a job's work can learn about its lease. Thread-safe. */
+/** What the work of a leader, a job or a lock can learn about its lease. Thread-safe. */
 public interface TermState {
-  /** The name of the election or job. */
+  /** The name of the election, job or lock. */
   String name();
 
   /** The fencing token. */

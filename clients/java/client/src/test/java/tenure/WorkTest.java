@@ -1,0 +1,140 @@
+package tenure;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.ExtendWith;
+import tenure.testing.TenureExtension;
+import tenure.testing.TestServer;
+
+/** The threads and exceptions of work. The conformance suite tests when it is asked to stop. */
+@ExtendWith(TenureExtension.class)
+@Timeout(120)
+final class WorkTest {
+  private static <E extends Throwable> boolean fail(E error) throws E {
+    throw error;
+  }
+
+  @Test
+  void lockGivesItsCallerTheResultOrTheError(TestServer server) throws Exception {
+    String name = "work/result";
+    var failure = new IOException("the disk is full");
+    var bug = new StackOverflowError();
+    try (Tenure client = Steps.patient(server).open()) {
+      assertSame(Thread.currentThread(), client.withLock(name, _ -> Thread.currentThread()));
+      assertSame(
+          failure,
+          assertThrows(IOException.class, () -> client.withLock(name, _ -> fail(failure))));
+      assertSame(bug, assertThrows(Error.class, () -> client.withLock(name, _ -> fail(bug))));
+      assertEquals(Optional.empty(), client.holder(name));
+    }
+  }
+
+  @Test
+  void interruptOfALossDoesNotOutlastTheCall(TestServer server) throws Exception {
+    LockedWork<Boolean, Exception> ignoresItsInterrupt =
+        term -> {
+          server.lose(term.name());
+          while (!Thread.currentThread().isInterrupted()) {
+            LockSupport.park();
+          }
+          return true;
+        };
+    try (Tenure client = Steps.patient(server).open()) {
+      var failure =
+          assertThrows(
+              CancelledException.class, () -> client.withLock("work/flag", ignoresItsInterrupt));
+      assertNull(failure.getCause());
+      assertFalse(Thread.interrupted());
+    }
+  }
+
+  @Test
+  void lockKeepsAnInterruptOfTheProgram(TestServer server) throws Exception {
+    try (Tenure client = Steps.patient(server).open()) {
+      client.withLock(
+          "work/foreign",
+          _ -> {
+            Thread.currentThread().interrupt();
+            return true;
+          });
+      assertTrue(Thread.interrupted());
+    }
+  }
+
+  @Test
+  void virtualThreadIsInterruptedOnlyAtTheLoss(TestServer server) throws Exception {
+    Tenure client = Steps.patient(server).open();
+    var started = new CompletableFuture<Term>();
+    LockedWork<Boolean, RuntimeException> blocks =
+        term -> {
+          started.complete(term);
+          new CountDownLatch(1).await();
+          return true;
+        };
+    var call = new FutureTask<>(() -> client.withLock("work/virtual", blocks));
+    Thread.startVirtualThread(call);
+    Term term = started.get();
+    client.close();
+    assertTrue(term.isCancelled() && term.isHeld());
+
+    server.lose(term.name());
+    Throwable failure = assertThrows(ExecutionException.class, call::get).getCause();
+    ClosedException closed = assertInstanceOf(ClosedException.class, failure);
+    assertInstanceOf(InterruptedException.class, closed.getCause());
+  }
+
+  @Test
+  void healthShowsStuckWorkAfterAClose(TestServer server) throws Exception {
+    Tenure client = Steps.patient(server).open();
+    var started = new CompletableFuture<Boolean>();
+    var end = new CompletableFuture<Boolean>();
+    FutureTask<Boolean> call =
+        Steps.inThread(
+            () -> client.withLock("work/stuck", _ -> started.complete(true) && end.join()));
+    started.get();
+    client.close();
+    assertTrue(client.health().healthy());
+
+    server.lose("work/stuck");
+    Steps.eventually(() -> !client.health().healthy());
+    assertTrue(client.health().reason().contains("work/stuck"));
+    end.complete(true);
+    assertThrows(ExecutionException.class, call::get);
+    assertTrue(client.health().healthy());
+  }
+
+  @Test
+  void errorOfAJobIsItsFailure(TestServer server) throws Exception {
+    var bug = new StackOverflowError();
+    try (Tenure client = Steps.patient(server).open()) {
+      var failure =
+          assertThrows(
+              ExecutionException.class, () -> client.onceFor("work/job", "k", _ -> fail(bug)));
+      assertSame(bug, failure.getCause());
+      assertTrue(client.onceFor("work/job", "k", _ -> {}).ran());
+    }
+  }
+
+  @Test
+  void lockWithWorkRefusesALimit(Tenure client) {
+    LockOptions options = LockOptions.defaults().limit(Duration.ofMinutes(1));
+    assertThrows(
+        IllegalArgumentException.class, () -> client.withLock("work/limit", options, _ -> true));
+  }
+}
