@@ -4,7 +4,6 @@ Usage: python nightly.py HOLDER
 """
 
 import sys
-import time
 
 import tenure
 
@@ -13,10 +12,10 @@ service = tenure.Service(holder=HOLDER)
 
 
 @service.job("nightly", cron="0 3 * * *", zone="UTC", ttl=5)
-def back_up(guard: tenure.sync.Guard) -> None:
-    for _ in range(6):  # Interrupted if the lease is lost.
+def back_up(guard: tenure.sync.ScheduledRun) -> None:
+    for _ in range(6):
         print(f"{HOLDER} works on nightly with token {guard.token}", flush=True)
-        time.sleep(0.5)
+        guard.sleep(0.5)  # Raises if the job must stop.
     print(f"{HOLDER} finished with token {guard.token}", flush=True)
 
 

@@ -13,7 +13,7 @@ service = tenure.Service("billing")
 
 
 @service.job("report", cron="* * * * *", zone="UTC", max_time=30)
-async def report(guard: tenure.sync.Guard) -> None:
+async def report(guard: tenure.sync.ScheduledRun) -> None:
     print(f"runs {guard.occurrence}, scheduled at {guard.scheduled_at}", flush=True)
 
 

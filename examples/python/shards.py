@@ -12,7 +12,7 @@ service = tenure.Service(holder=HOLDER)
 
 
 @service.shards("shards", count=20, every=0.5, ttl=5)
-def serve(shard: tenure.sync.Guard) -> None:
+def serve(shard: tenure.sync.Shard) -> None:
     # One write keeps the lines of several threads apart. shard.slot is the shard's number.
     print(f"{HOLDER} works on {shard.name} with token {shard.token}\n", end="", flush=True)
 

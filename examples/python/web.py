@@ -27,7 +27,6 @@ def execute_blocking(statement: str, *values: object) -> None:
 
 async def execute(statement: str, *values: object) -> None:
     async with connections:
-        # Unlike asyncio.to_thread, this keeps the lease until the thread has ended.
         await tenure.in_thread(execute_blocking)(statement, *values)
 
 
@@ -37,12 +36,12 @@ async def sweep(guard: tenure.sync.Guard) -> None:
 
 
 @service.shards("outbox", count=4, every=2)
-async def relay(shard: tenure.sync.Guard) -> None:
+async def relay(shard: tenure.sync.Shard) -> None:
     await execute("INSERT INTO relays VALUES (%s, %s)", shard.slot, shard.token)
 
 
 @service.job("report", cron="* * * * *", zone="UTC", retry_after=5)
-async def report(guard: tenure.sync.Guard) -> None:
+async def report(guard: tenure.sync.ScheduledRun) -> None:
     await execute("INSERT INTO reports VALUES (%s, %s)", guard.occurrence, guard.token)
 
 

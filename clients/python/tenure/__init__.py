@@ -31,7 +31,7 @@ from . import tls as tls
 from .belief import Lost
 from .configuration.naming import lease_name
 from .election import Election
-from .guard import Guard, Guards
+from .guard import Guard, Guards, ScheduledRun, Shard
 from .leadership import Health
 from .leases.threads import in_thread
 from .observe import Leader
@@ -96,8 +96,10 @@ __all__ = [
     "PoolQueue",
     "Refused",
     "Revocation",
+    "ScheduledRun",
     "Service",
     "Session",
+    "Shard",
     "TenureError",
     "TokenCheck",
     "Unavailable",

@@ -30,8 +30,8 @@ class Lost:
       stopped being the holder when the transfer was sent.
     * `unheard`: no extend succeeded in time. The grant may last a little longer in the cluster.
     * `closed`: the session was closed while a thread, a task, a job or `lead` used the lease.
-    * `cancelled`: a signal or the caller cancelled a job.
-    * `timed_out`: a job has run for its `max_time`.
+    * `cancelled`: a signal, the caller or the move of a shard has stopped the work.
+    * `timed_out`: a job or a lock has reached its `max_time`.
     * `forked`: this process is a child of the holder.
     * `revoked`: an operator revoked the grant.
     * `refused`: the cluster refused an extend; see `reason`.

@@ -14,11 +14,11 @@ from .configuration.namespace import DynamicNamespace
 from .configuration.spelling import nfc
 from .connections.channel import Channel
 from .elections import changes
-from .elections.terms import Leadership, Term
+from .elections.terms import RESTART_SECONDS, Leadership, Term
 from .elections.work import run_term
 from .guard import Guard
 from .leadership import Health
-from .leases import blocks
+from .leases import blocks, stuck
 from .observe import Leader
 from .outcome import TenureError
 from .results import Lease
@@ -91,8 +91,10 @@ class Election:
         if own.is_campaigning:
             raise self._in_progress("a campaign")
         own.is_campaigning = True
+        value = self._value if value is None else value
         try:
-            own.guard = await self._hold(self._value if value is None else value, timeout)
+            own.guard = await self._hold(value, timeout)
+            own.guard._last_value = value or ""
         finally:
             own.is_campaigning = False
         return own.guard
@@ -136,16 +138,17 @@ class Election:
         self,
         work: Callable[[Guard], Awaitable[Result]],
         *,
-        stop_margin: Duration = 0,
-        restart_after: Duration | None = None,
+        stop_margin: Duration | None = None,
+        restart_after: Duration | None = RESTART_SECONDS,
     ) -> Result | None:
         """Campaigns, and runs `work(guard)` in each term. After a loss or a revoke, it cancels the
         work, waits for its end, steps down, and campaigns again. If no extend succeeds, it cancels
-        the work `stop_margin` before the loss. For blocking work, pass `tenure.in_thread(function)`.
+        the work `stop_margin` before the loss: by default a fifth of the ttl. For blocking work,
+        pass `tenure.in_thread(function)`.
 
-        Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and returns its result or raises its exception. It outlasts every outage. With
-        `restart_after`, it logs that exception instead, pauses that long, and campaigns again.
+        Returns None after `stop` or the session's close. If the work returns by itself, the call
+        steps down, and returns its result. After an exception, it logs that, steps down, and
+        campaigns again `restart_after` later. It outlasts every outage.
 
         A work that releases its lease or resigns is not cancelled, and so ends by itself. SIGTERM
         and the cancellation of this task act like `stop`, but their exception passes through. In a
@@ -184,10 +187,8 @@ class Election:
         connected = self._host._channel.links.is_connected
         if leadership is not None and leadership.failure is not None:
             return Health(False, is_leading, f"lead has failed: {leadership.failure!r}", connected)
-        term = own.term()
-        if term is not None and (overrun := term.overrun()) >= term.guard.ttl:
-            reason = f"the work still runs {overrun:.1f} s after its lease was lost"
-            return Health(False, False, reason, connected)
+        if own.guard and (problem := stuck.problem(own.guard._channel, own.guard._grant)):
+            return Health(False, is_leading, problem, connected)
         return Health(True, is_leading, "leading" if is_leading else "not leading", connected)
 
     @property
@@ -196,10 +197,12 @@ class Election:
 
     @contextlib.contextmanager
     def _leading(
-        self, stop_margin: Duration, restart_after: Duration | None
+        self, stop_margin: Duration | None, restart_after: Duration | None
     ) -> Iterator[Leadership]:
         margin = margin_seconds(stop_margin, self._ttl)
-        pause = None if restart_after is None else seconds("restart_after", restart_after)
+        pause = (
+            RESTART_SECONDS if restart_after is None else seconds("restart_after", restart_after)
+        )
         leaderships = self._host._leaderships
         own = self._own
         if not own.running.acquire(blocking=False):

@@ -38,7 +38,7 @@ class Guard(Holding):
         self.scheduled_at: datetime | None = None
         self._grant = grant
         self._value_lock = asyncio.Lock()
-        #: What `set_value` has last sent.
+        #: What the campaign or `set_value` has last sent.
         self._last_value = ""
         #: Returns the guard of `tenure.sync` that wraps this one, while that exists.
         self._wrapper: Callable[[], object] = lambda: None
@@ -71,12 +71,12 @@ class Guard(Holding):
         if not isinstance(value, str):
             raise TypeError(f"value must be a string, not {type(value).__name__}")
         async with self._value_lock:
-            self.ensure_held()
+            self._ensure_believed()
             self._last_value = value
             try:
                 await self._grant.extend(self._channel.after(DEADLINE_SECONDS), value)
             except TenureError:
-                self.ensure_held()
+                self._ensure_believed()
                 raise
 
     async def release(self, *, cooldown: Duration = 0) -> None:
@@ -93,7 +93,7 @@ class Guard(Holding):
         """Ends a job as a success, for programs without an `async with` block. It waits through an
         outage, and raises if the job may run again, or LeaseLost if the lease is not held. On the
         guard of a plain lease, it releases the lease."""
-        self.ensure_held()
+        self._ensure_believed()
         await self._end("release", {})
         if loss := self._loss():
             raise loss
@@ -110,6 +110,19 @@ class Guard(Holding):
 
     def _has_handled_loss(self, block: Block) -> bool:
         return block.saw_loss
+
+
+class Shard(Guard):
+    """For annotations: the guard of a shard's work."""
+
+    slot: int
+
+
+class ScheduledRun(Guard):
+    """For annotations: the guard of a scheduled job."""
+
+    occurrence: str
+    scheduled_at: datetime
 
 
 class Guards(Holding, Mapping[str, Guard]):

@@ -1,11 +1,11 @@
-"""The health of an election's candidate."""
+"""The health of a session, a service, or an election's candidate."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
 class Health:
-    """The result of `election.health()`."""
+    """The result of `health()`."""
 
     #: False if a restart of the program would help.
     healthy: bool

@@ -19,6 +19,8 @@ from .connections.call import DEADLINE_SECONDS
 from .connections.channel import Channel
 from .connections.failover import CLOSED
 from .elections.terms import Leadership
+from .leadership import Health
+from .leases import stuck
 from .leases.claimer import WAIT_SLACK, Claimer
 from .leases.request import Request
 from .outcome import Interrupted, Unavailable
@@ -87,6 +89,16 @@ class Lifecycle(Queries):
                         stack.push_async_callback(state.close)
         finally:
             self._is_closed = True
+
+    def health(self) -> Health:
+        """For a liveness probe. It fails while work outlives its lease, or has ignored a stop for a
+        minute. Thread-safe, and sends no request."""
+        state = self._state
+        terms = [term for lead in state.leaderships.copy() if (term := lead.term)]
+        is_leading = any(term.guard.slot is None and not term.guard._error() for term in terms)
+        problem = stuck.problem(state.channel)
+        reason = problem or ("leading" if is_leading else "not leading")
+        return Health(not problem, is_leading, reason, state.channel.links.is_connected)
 
     async def __aenter__(self) -> Self:
         self._channel.check_usable()
@@ -215,7 +227,7 @@ class Lifecycle(Queries):
         occurrence: Occurrence,
         holder: str | None,
         timeout: Duration | None,
-        stop_margin: Duration,
+        stop_margin: Duration | None,
     ) -> JobGuard:
         """Waits for the cluster, and then for the turn to run the occurrence."""
         timeout_at = self._timeout_at(timeout)

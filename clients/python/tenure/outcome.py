@@ -87,12 +87,13 @@ class LeaseLost(TenureError):
 
 
 class Interrupted(LeaseLost):
-    """A job was cancelled while it still held its lease. The run is no success, even if the job has
-    returned normally."""
+    """Work was asked to stop while it still held its lease, and has noticed that. It is no success,
+    even if it has returned normally."""
 
     def __init__(self, name: str, lost: Lost) -> None:
         super().__init__(name, lost)
-        self.args = (f"the job {name!r} was interrupted, and is no success: {lost.reason}",)
+        cause = ": ".join(filter(None, (lost.why, lost.reason)))
+        self.args = (f"the work under {name!r} was interrupted, and is no success: {cause}",)
 
 
 _ADVICE = {
@@ -230,6 +231,7 @@ ANSWERS = {
     "may_start": "verdict",
     "register_job": "done",
     "report_attempt": "done",
+    "stuck": "done",
 }
 #: Calls that change something.
 EFFECTS = frozenset(

@@ -26,8 +26,9 @@ from .configuration.settings import (
 )
 from .connections.call import DEADLINE_SECONDS
 from .election import Election
-from .elections.shards import RESTART_SECONDS, Options, Worker
-from .guard import Guard, Guards
+from .elections.shards import Options, Worker
+from .elections.terms import RESTART_SECONDS
+from .guard import Guard, Guards, ScheduledRun, Shard
 from .leases import several
 from .leases.pending_guard import taking
 from .lifecycle import Lifecycle
@@ -231,7 +232,7 @@ class Session(Lifecycle):
     async def schedule(
         self,
         name: str,
-        work: Callable[[Guard], Awaitable[object]],
+        work: Callable[[ScheduledRun], Awaitable[object]],
         *,
         cron: str,
         zone: str,
@@ -253,9 +254,9 @@ class Session(Lifecycle):
         downtime, the latest missed occurrence runs if it is within `catch_up` (default: an hour).
         For blocking work, pass `tenure.in_thread(function)`.
 
-        Each run is as with `once_for` and `guard.run`, but `stop_margin` is a fifth of the ttl by
-        default. The call logs a failed run or an outage, and continues. It raises the errors that
-        waiting cannot cure, such as BadCall for a wrong expression or zone.
+        Each run is as with `once_for` and `guard.run`. The call logs a failed run or an outage, and
+        continues. It raises the errors that waiting cannot cure,
+        such as BadCall for a wrong expression or zone.
 
         `attempts` limits the runs of an occurrence that fail or time out, in all processes together.
         The pause between them starts at `retry_after` (default: 10 s), and doubles. The cluster
@@ -304,7 +305,7 @@ class Session(Lifecycle):
         remember: Duration = REMEMBER_SECONDS,
         at_most_once: bool = False,
         count_failures: bool = False,
-        stop_margin: Duration = 0,
+        stop_margin: Duration | None = None,
         max_time: Duration | None = None,
     ) -> Guard:
         """Takes the lease of a job, to run the occurrence that `key` names. Raises Done if that
@@ -327,7 +328,7 @@ class Session(Lifecycle):
     async def shards(
         self,
         name: str,
-        work: Callable[[Guard], Awaitable[object]],
+        work: Callable[[Shard], Awaitable[object]],
         *,
         count: int,
         restart_after: Duration = RESTART_SECONDS,
@@ -342,7 +343,7 @@ class Session(Lifecycle):
 
         If a shard moves or is lost, its work is cancelled. A shard moves only after that work has
         ended. Work that fails or returns starts again `restart_after` later, under the same grant.
-        `stop_margin` is as in `lead`, and a fifth of the ttl by default.
+        `stop_margin` is as in `lead`.
 
         The call outlasts every outage, and returns after the session's close. It raises the errors
         that waiting cannot cure. Its cancellation ends all work first."""

@@ -24,6 +24,7 @@ from .leases import blocks
 from .leases.claimer import Claimer
 from .leases.grant import Grant
 from .leases.linger import Linger
+from .leases.stuck import Supervisor
 from .leases.sweep import sweep
 from .leases.turns import Turns
 from .outcome import OtherCluster
@@ -47,6 +48,7 @@ class State:
         self, endpoints: list[str], tls: SSLContext | None, token: str | None, clock: Clock
     ) -> None:
         self.channel = Channel(Links(endpoints, tls, token, self._ttl_at_stake), clock)
+        self.channel.supervise = Supervisor(self.channel).wake
         self.claimer = Claimer(self.channel)
         self._connection_settings = (endpoints, tls, token)
         #: The calls that are taking leases, each with an event that is set when it has ended.

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from driver_runs import Runs
+from driver_runs import FOREVER, Runs
 from driver_shards import ShardWork
 from forked import forked
 
@@ -96,6 +96,8 @@ def work_of(request: Fields, started: Callable[[], object] | None = None) -> Cal
 
     async def work(guard: tenure.Guard) -> None:
         report("started", guard)
+        if request.get("returns"):
+            return
         if request.pop("drop_cancellation", False):
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.Future()
@@ -106,17 +108,15 @@ def work_of(request: Fields, started: Callable[[], object] | None = None) -> Cal
             await asyncio.sleep(linger)
             report("stopped", guard)
 
-    def block() -> None:
-        while True:
-            time.sleep(0.01)
-
     def blocking_work(guard: tenure.sync.Guard) -> None:
-        dropped = [tenure.sync.Cancelled] if request.pop("drop_cancellation", False) else []
+        report("started", guard)
+        if request.get("returns"):
+            return
+        if request.pop("drop_cancellation", False):
+            with contextlib.suppress(tenure.sync.Cancelled):
+                guard.sleep(FOREVER)
         try:
-            with contextlib.suppress(*dropped):
-                report("started", guard)
-                block()
-            block()
+            guard.sleep(FOREVER)
         except tenure.sync.Cancelled:
             report("cancelled", guard)
             time.sleep(linger)
@@ -369,6 +369,9 @@ class Driver:
                 self.schedules[request["call"]].cancel()
             case "stop":
                 self.elections[request["call"]].stop()
+            case "health" if "call" not in request:
+                sessions = (session, *self.workers.values())
+                return {"healthy": all(one.health().healthy for one in sessions)}
             case "health":
                 health = self.elections[request["call"]].health()
                 return {"healthy": health.healthy, "leading": health.leading}
@@ -387,7 +390,7 @@ class Driver:
     async def shards(self, request: Fields) -> None:
         work, options = ShardWork(write, request), options_of(request) | {"count": request["count"]}
         if IS_SYNC:  # Only a close ends this call.
-            session = self.workers[request["id"]] = tenure.sync.open()
+            session = self.workers[request["id"]] = tenure.sync.open(exit_if_stuck=False)
             await call(session.shards, request["name"], work.block, **options)
             return
         task = asyncio.create_task(call(self.session.shards, request["name"], work.run, **options))
@@ -454,7 +457,8 @@ async def main() -> None:
     if path := os.environ.get("DRIVER_PATH"):
         importlib.import_module("driver_paths").choose(path)
     api: Any = tenure.sync if IS_SYNC else tenure
-    session = api.open() if os.environ.get("DRIVER_OPEN") == "1" else api.connect()
+    options = {"exit_if_stuck": False} if IS_SYNC else {}  # The suite's work lingers on purpose.
+    session = (api.open if os.environ.get("DRIVER_OPEN") == "1" else api.connect)(**options)
     driver = Driver(session)
     async with asyncio.TaskGroup() as requests, driver.stack as stack:
         stack.push_async_callback(call, session.close)

@@ -7,8 +7,8 @@ from typing import Any
 
 import tenure
 
-#: A thread receives its cancellation only between two blocking calls.
 POLL_SECONDS = 0.1
+FOREVER = 86_400
 
 
 class JobError(Exception):
@@ -36,21 +36,15 @@ class Runs:
         self._end(guard.token)
 
     def blocking_job(self, request: dict[str, Any], guard: tenure.sync.Guard) -> None:
-        is_reported = False
+        self._report_start(request, guard)
+        sleep: Callable[[float], None] = guard.sleep
         while guard.token not in self._results:
-            # The cancellation can arrive at any line, also right after the report.
             try:
-                if not is_reported:
-                    is_reported = True
-                    self._report_start(request, guard)
-                self._block(guard.token)
+                sleep(POLL_SECONDS)
             except tenure.sync.Cancelled:
+                sleep = time.sleep
                 self._cancel(request, guard.token)
         self._end(guard.token)
-
-    def _block(self, token: int) -> None:
-        while token not in self._results:
-            time.sleep(POLL_SECONDS)
 
     def _report_start(self, request: dict[str, Any], guard: Any) -> None:
         at_ms = round(guard.scheduled_at.timestamp() * 1_000)

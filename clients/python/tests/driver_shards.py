@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from driver_runs import POLL_SECONDS, JobError
+from driver_runs import FOREVER, JobError
 
 import tenure
 
@@ -29,8 +29,7 @@ class ShardWork:
     def block(self, guard: tenure.sync.Guard) -> None:
         try:
             self._start(guard)
-            while True:
-                time.sleep(POLL_SECONDS)
+            guard.sleep(FOREVER)
         except tenure.sync.Cancelled:
             self._report("cancelled", guard)
             time.sleep(self._linger)

@@ -52,7 +52,7 @@ print("loop", asyncio._get_running_loop())
 
 guard, noticed = session.hold("lost", ttl=300), gevent.event.Event()
 guard.on_lost(lambda _: noticed.set())
-sleeper = gevent.spawn(guard.run, time.sleep, 300)
+sleeper = gevent.spawn(guard.run, guard.sleep, 300)
 gevent.get_hub().NOT_ERROR += (tenure.LeaseLost,)
 session.revoke("lost", guard.token, now=True)
 gevent.spawn(guard.set_value, "notices the loss").join()
@@ -66,9 +66,9 @@ leads = gevent.event.Event()
 def work(guard: tenure.sync.Guard) -> None:
     try:
         leads.set()
-        time.sleep(300)
+        guard.sleep(300)
     finally:
-        print("cleanup", guard.is_held())
+        print("cleanup", guard.remaining() > 0)
 
 
 gevent.spawn(session.election("leader", ttl=300).lead, work)

@@ -2,7 +2,6 @@
 
 import functools
 import threading
-import time
 
 import rig
 from server import ServerTest
@@ -12,17 +11,17 @@ import tenure
 until = functools.partial(rig.until, seconds=30)
 
 
-def wait_for(event: threading.Event) -> None:
-    """Unlike `event.wait`, a cancellation can end this."""
+def wait_for(event: threading.Event, guard: tenure.sync.Guard) -> None:
+    """Unlike `event.wait`, a stop ends this."""
     while not event.is_set():
-        time.sleep(0.01)
+        guard.sleep(0.01)
 
 
 class ServiceTest(ServerTest):
     """Each test has its own prefix."""
 
     def new_service(self) -> tenure.Service:
-        service = tenure.Service(self.name[:64], endpoints=self.server.address)
+        service = tenure.Service(self.name[:64], endpoints=self.server.address, exit_if_stuck=False)
         self.addCleanup(service.stop)
         return service
 

@@ -30,10 +30,10 @@ def work() -> None:
             print("holding", flush=True)
             holding.set()
             while True:
-                time.sleep(0.05)
+                guard.sleep(0.05)
         finally:
             time.sleep(3_600 if mode == "stuck" else 0)
-            print("cleanup", "with" if guard.is_held() else "without", "the lease", flush=True)
+            print("cleanup", "with" if guard.remaining() else "without", "the lease", flush=True)
 
 
 if mode in ("main", "own"):

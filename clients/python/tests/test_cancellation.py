@@ -6,68 +6,10 @@ import time
 from collections.abc import Awaitable, Callable
 from unittest import mock
 
-from server import ServerTest, SessionTest, run_program, without_loss
+from server import ServerTest, SessionTest, run_program
 
 import tenure
 from tenure.testing import FakeGuard
-
-# Counts the signals that arrive in one call of C, which outlasts the loss by 0.5 s.
-LOST_IN_C = """
-import os, signal, sys, threading, time, tenure
-(inside, enters), (waits, leave), (signals, wakeup) = os.pipe(), os.pipe(), os.pipe()
-os.dup2(waits, 0)
-os.set_inheritable(enters, True)
-os.set_blocking(wakeup, False)
-signal.set_wakeup_fd(wakeup)
-session = tenure.sync.connect()
-guard = session.hold(sys.argv[1], ttl=300)
-
-def operate():
-    os.read(inside, 1)
-    guard.release()
-    time.sleep(0.5)
-    os.close(leave)
-
-threading.Thread(target=operate).start()
-try:
-    guard.run(os.system, f"echo >/dev/fd/{enters}; cat")
-except tenure.LeaseLost:
-    print(len(os.read(signals, 1000)))
-"""
-
-# The main thread stays in one call of C until it has both the cancellation and the signal.
-REVOKED_AND_KILLED = """
-import os, signal, sys, threading, time, tenure
-session = tenure.sync.connect()
-election = session.election(sys.argv[1], ttl=300)
-if handler := {"stop": election.stop, "exit": sys.exit}.get(sys.argv[2]):
-    signal.signal(signal.SIGTERM, lambda *_: handler())
-(inside, enters), (waits, leave) = os.pipe(), os.pipe()
-os.set_inheritable(enters, True)
-os.set_inheritable(waits, True)
-terms = []
-
-def operate(guard):
-    os.read(inside, 1)
-    session.revoke(guard.name, guard.token)
-    guard.wait_ending()
-    signal.pthread_kill(threading.main_thread().ident, signal.SIGTERM)
-    os.write(leave, b"\\n")
-
-def work(guard):
-    terms.append(guard.token)
-    if len(terms) > 1:
-        sys.exit("leading again")
-    threading.Thread(target=operate, args=[guard]).start()
-    try:
-        os.system(f"echo >&{enters}; read line <&{waits}")
-        time.sleep(300)
-    finally:
-        time.sleep(0.1)
-        print("cleaned up")
-
-election.lead(work)
-"""
 
 # The task of each `wait_for` is done before the caller wakes, as it often is after a pause.
 TERMINATED_IN_WAIT_FOR = """
@@ -191,15 +133,3 @@ class Signals(ServerTest):
         arguments = ("-c", TERMINATED_IN_WAIT_FOR, self.name)
         ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.address)
         self.assertEqual(ran, (143, "cleaned up True\n"))
-
-    def test_sigterm_during_a_revoke_ends_lead(self) -> None:
-        for handler, code in (("none", 143), ("stop", 0), ("exit", 0)):
-            with self.subTest(handler):
-                arguments = ("-c", REVOKED_AND_KILLED, self.name, handler)
-                status, output = run_program(*arguments, TENURE_ENDPOINTS=self.server.address)
-                self.assertEqual((status, without_loss(output)), (code, "cleaned up\n"))
-
-    def test_cancellation_does_not_flood_a_call_of_c_with_signals(self) -> None:
-        code, count = run_program("-c", LOST_IN_C, self.name, TENURE_ENDPOINTS=self.server.address)
-        self.assertEqual(code, 0, count)
-        self.assertIn(int(count), range(1, 6))

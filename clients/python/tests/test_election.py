@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from typing import Any
 from unittest import mock
 
 from server import SessionTest, until
@@ -129,16 +130,16 @@ class Elections(SessionTest):
         await self.other.wait(self.name, timeout=60)
 
     async def test_outcome_of_the_work_is_that_of_lead(self) -> None:
-        async def fail(_: tenure.Guard) -> None:
-            raise KeyError
+        def blocking(_: tenure.Guard) -> Any:
+            return None
 
         async def release(guard: tenure.Guard) -> int:
             await guard.release()
             return 7
 
         election = self.session.election(self.name)
-        with self.assertRaises(KeyError):
-            await election.lead(fail)
+        with self.assertRaises(TypeError), self.assertLogs("tenure"):
+            await election.lead(blocking)
         self.assertFalse(election.health().healthy)
         self.assertEqual(await election.lead(release), 7)
         self.assertEqual(await self.ends(), ["released"] * 2)

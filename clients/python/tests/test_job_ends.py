@@ -25,13 +25,13 @@ def work(guard):
         sys.exit(0)
     try:
         os.kill(os.getpid(), signal.SIGINT if mode == "ctrl-c" else signal.SIGTERM)
-        time.sleep(300)
+        guard.sleep(300)
     except KeyboardInterrupt:
         sys.exit(0)
     except BaseException:
         if mode == "handler":
             raise
-        print("held" if guard.is_held() else "lost", end=" ")
+        print("held" if guard.remaining() else "lost", end=" ")
 
 try:
     with session.once_for(name, mode, ttl=300) as guard:

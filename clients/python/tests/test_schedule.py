@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import time
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -22,14 +21,14 @@ def work(guard):
         os.kill(os.getpid(), signal.SIGTERM)
         time.sleep(300)
     finally:
-        print(guard.is_held())
+        print(guard.remaining() > 0)
 
 async def async_work(guard):
     try:
         os.kill(os.getpid(), signal.SIGTERM)
         await asyncio.Future()
     finally:
-        print(guard.is_held())
+        print(guard.remaining() > 0)
 
 async def leave(guard):
     print(guard.is_held())
@@ -211,7 +210,7 @@ class Schedules(FreshServerTest):
         def work(guard: tenure.sync.Guard) -> None:
             times.append(guard.scheduled_at)
             while len(times) == 1:
-                time.sleep(0.01)
+                guard.sleep(0.01)
 
         def run(max_time: float) -> None:
             session.schedule("job", work, cron=self.cron, zone="UTC", max_time=max_time)

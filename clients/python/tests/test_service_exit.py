@@ -5,7 +5,7 @@ import time
 from server import run_program
 from services import ServiceTest
 
-#: The job outlasts the main thread's own work, and then needs a pool and a lock.
+#: The job outlasts the main thread's own work, and then needs a lock.
 START = """
 import asyncio, os, signal, sys, threading, time, tenure
 service = tenure.Service(sys.argv[1])
@@ -23,9 +23,8 @@ def job(guard):
     began.set()
     while service._replica().tasks[0].is_running:
         time.sleep(0.01)
-    from concurrent.futures import ThreadPoolExecutor
-    with ThreadPoolExecutor() as pool, service.lock("inner", timeout=5):
-        pool.submit(print, "job").result()
+    with service.lock("inner", timeout=5):
+        print("job")
 
 def await_work():
     began.wait()

@@ -21,7 +21,7 @@ class Shards(ServiceTest):
                     faults.append("two owners")
                 running.add(shard.slot)
                 try:
-                    time.sleep(0.3)
+                    shard.sleep(0.3)
                 except tenure.sync.Cancelled:
                     faults.append("cancelled")
                     raise
@@ -38,6 +38,22 @@ class Shards(ServiceTest):
         second.stop()
         self.assertEqual(faults, [])
         self.assertEqual([self.is_held(f"a/{slot}") for slot in range(4)], [False] * 4)
+
+    def test_calls_share_a_few_threads_and_a_starved_one_is_logged(self):
+        self.enterContext(mock.patch("tenure.sync.shards.QUEUE_SECONDS", 0.2))
+        service, threads, slots = self.new_service(), set(), set()
+
+        @service.shards("a", count=12, every=0, threads=2)
+        def work(shard):
+            threads.add(threading.current_thread())
+            slots.add(shard.slot)
+            time.sleep(0.1)
+
+        with self.assertLogs("tenure") as logs, service:
+            until("all shards", lambda: len(slots) == 12 and logs.output)
+        self.assertEqual(len(threads), 2)
+        self.assertIn("raise `threads`", logs.output[0])
+        until("the threads' end", lambda: not any(one.is_alive() for one in threads))
 
     def test_loss_cancels_a_call_at_once_and_only_that_one(self):
         service, guards, cancelled = self.new_service(), [], []
@@ -108,7 +124,7 @@ class Shards(ServiceTest):
         @service.shards("a", count=2, ttl=3)
         def work(shard):
             began.append(shard)
-            return may_end.wait() if shard.slot else wait_for(may_end)
+            return may_end.wait() if shard.slot else wait_for(may_end, shard)
 
         with service:
             until("both shards", lambda: len(began) == 2)

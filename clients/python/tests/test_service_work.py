@@ -61,33 +61,24 @@ class Leaders(ServiceTest):
         until("the other replica", lambda: calls[-1][0] is not first)
         self.assertEqual(self.ends("a"), ["released"])
 
-    def test_call_that_hangs_is_logged_and_shows_in_the_value(self):
-        def value():
-            lease = self.server.ask(f"/v1/leases/default/{self.lease('a')}")
-            return lease.get("held", {}).get("value")
+    def test_call_that_hangs_is_logged_and_shown(self):
+        def shown():
+            stuck = self.server.ask("/v1/activity")["stuck_work"]
+            own = [one for one in stuck if one["name"].startswith(self.lease(""))]
+            return sorted((one["name"], one["reason"]) for one in own) if own[1:] else None
 
         self.enterContext(mock.patch("tenure.service.tasks.SLOW_CALL_SECONDS", 0.5))
+        self.enterContext(mock.patch("tenure.elections.shards.SLOW_CALL_SECONDS", 0.5))
         service, may_end = self.new_service(), threading.Event()
-        service.leader("a", every=0.01)(lambda _: wait_for(may_end))
+        service.leader("a", every=0.01, value="own")(lambda guard: wait_for(may_end, guard))
+        service.shards("b", count=1, every=0.01)(lambda guard: wait_for(may_end, guard))
         with self.assertLogs("tenure", "WARNING") as log:
             service.start()
-            self.assertEqual(until("the value", value), "failing: one call has run for over 0.5 s")
-        self.assertIn("one call has run for over 0.5 s", log.output[0])
+            expected = [(self.lease(name), "slow_call") for name in ("a", "b/0")]
+            self.assertEqual(until("both reports", shown), expected)
+        self.assertEqual(["has taken over" in line for line in log.output], [True, True])
+        self.assertTrue(service.health().healthy)
         may_end.set()
-        until("the value to go", lambda: not value())
-        self.assertEqual(self.ends("a"), [])
-
-    def test_value_of_a_hung_call_is_set_again_after_a_failure(self):
-        def fail_every_second_call(guard, value):
-            values.append(value)
-            if len(values) % 2:
-                raise tenure.Unavailable("no member responds")
-            set_value(guard, value)
-
-        set_value, values = tenure.sync.Guard.set_value, []
-        self.enterContext(mock.patch.object(tenure.sync.Guard, "set_value", fail_every_second_call))
-        self.test_call_that_hangs_is_logged_and_shows_in_the_value()
-        self.assertEqual(values[:4], ["failing: one call has run for over 0.5 s"] * 2 + [""] * 2)
 
     def test_error_of_a_call_shows_in_the_unstable_election(self):
         def last_errors():
@@ -101,24 +92,6 @@ class Leaders(ServiceTest):
             service.start()
             self.assertEqual(until("the election", last_errors), ["KeyError"])
             service.stop()
-
-    def test_call_that_hangs_keeps_the_leaders_own_value(self):
-        def work(guard):
-            if not calls:
-                guard.set_value("failing: replica lag")
-            wait_for(may_end)
-            calls.append(guard)
-
-        self.enterContext(mock.patch("tenure.service.tasks.SLOW_CALL_SECONDS", 0.5))
-        service, may_end, calls = self.new_service(), threading.Event(), []
-        service.leader("a", every=0.01)(work)
-        with self.assertLogs("tenure", "WARNING") as log:
-            service.start()
-            until("the warning", lambda: log.output)
-        may_end.set()
-        until("later calls", lambda: len(calls) > 20)
-        lease = self.server.ask(f"/v1/leases/default/{self.lease('a')}")
-        self.assertEqual(lease["held"].get("value"), "failing: replica lag")
 
     def test_every_end_of_a_call_leads_to_a_new_term(self):
         async def exits():
@@ -146,7 +119,7 @@ class Leaders(ServiceTest):
             if ends:
                 return ends.pop(0)(guard)
             is_over.set()
-            return wait_for(threading.Event())
+            return guard.sleep(300)
 
         with self.assertLogs("tenure") as logs, service:
             until("the last term", is_over.is_set)
@@ -167,10 +140,10 @@ class Leaders(ServiceTest):
             events.append(guard.is_held())
 
         @service.leader("long", every=60)
-        def long(_):
+        def long(guard):
             events.append("began")
             try:
-                wait_for(threading.Event())
+                guard.sleep(300)
             except tenure.sync.Cancelled:
                 events.append("cancelled")
                 raise
@@ -263,7 +236,7 @@ class Jobs(ServiceTest):
         @service.job("long", finish_within=0.2, **YEARLY)
         def long(guard):
             began.append(guard)
-            wait_for(threading.Event())
+            guard.sleep(300)
 
         with self.assertLogs("tenure"), service:
             self.request_run("short")

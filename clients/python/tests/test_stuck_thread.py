@@ -48,7 +48,7 @@ def test_call_ends_at_its_deadline(
 ) -> None:
     with tenure.sync.connect(server.address) as session:
         began = time.monotonic()
-        with stuck(session), pytest.raises(kind, match=r"thread is stuck in wait \(.*threading"):
+        with stuck(session), pytest.raises(kind, match="thread is stuck"):
             call(session)
         assert seconds <= time.monotonic() - began < seconds + 3
         assert session.count(namespace="default") == 0

@@ -13,7 +13,6 @@ from rig import until
 from server import ServerTest
 
 import tenure
-from tenure.sync.interrupt import Interruption
 
 
 class Sync(ServerTest):
@@ -73,46 +72,22 @@ class Sync(ServerTest):
             self.assertTrue(outer.is_held())
         self.assertFalse(outer.is_held())
 
-    def test_run_interrupts_the_main_thread_and_others(self) -> None:
-        def run(sleeps: int) -> list[str]:
-            steps: list[str] = []
+    def test_loss_ends_the_sleep_of_a_run(self) -> None:
+        def work() -> None:
+            self.revoke(guard)
+            self.assertRaises(tenure.sync.Cancelled, guard.sleep, 300)
 
-            def work() -> None:
-                try:
-                    self.revoke(guard)
-                    for _ in range(sleeps):
-                        time.sleep(60 / sleeps)
-                except tenure.sync.Cancelled:
-                    steps.append("cancelled")
-                    raise
-
-            guard = self.session.hold(f"{self.name}/{sleeps}", holder="h", ttl=3)
-            self.assertEqual(guard.run(int, "11", base=2), 3)
-            with self.assertRaises(tenure.LeaseLost):
-                guard.run(work)
-            return steps
-
-        began, other = time.monotonic(), self.threads.submit(run, 600)
-        self.assertEqual([run(1), other.result()], [["cancelled"]] * 2)
-        self.assertLess(time.monotonic() - began, 60, "the sleep was not interrupted")
-
-    def test_cancellation_never_arrives_after_the_work(self) -> None:
-        self.enterContext(mock.patch("tenure.sync.interrupt.timers"))  # These threads have no loop.
-        self.enterContext(mock.patch("tenure.sync.interrupt._signalled", []))
-        for number in range(300):
-            interruption = Interruption("the work", lambda: True)
-            interruption._can_signal = number % 2 == 0
-            cancel = self.threads.submit(interruption.cancel)
-            interruption.call(lambda: time.sleep(0))
-            cancel.result()  # A late Cancelled would be raised here.
+        guard = self.session.hold(self.name, holder="h", ttl=3)
+        self.assertEqual(guard.run(int, "11", base=2), 3)
+        self.assertRaises(tenure.LeaseLost, guard.run, work)
 
     def test_interrupted_waiter_leaves_the_queue(self) -> None:
         self.threads.submit(self.session.hold, self.name, holder="first").result()
-        guard = self.session.hold(f"{self.name}/outer", holder="h")
+        guard = self.session.hold(f"{self.name}/outer", holder="h", ttl=3)
 
         def interrupt() -> None:
             self.server.wait_for_queue(self.name)
-            guard.release()
+            self.revoke(guard)
 
         self.threads.submit(interrupt)
         with self.assertRaises(tenure.LeaseLost):

@@ -1,14 +1,10 @@
 """Elections and `lead` of `tenure.sync`, against a real server."""
 
 import contextlib
-import operator
 import queue
-import socket
 import threading
-import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 from unittest import mock
 
 from forked import forked
@@ -26,7 +22,7 @@ if handler := {"stop": election.stop, "close": session.close}.get(sys.argv[2]):
 def work(guard):
     try:
         os.kill(os.getpid(), signal.SIGTERM)
-        time.sleep(300)
+        guard.sleep(300)
     finally:
         print(session.check(guard.name, guard.token).token == guard.token)
 
@@ -76,7 +72,7 @@ class SyncElections(ServerTest):
             terms.append(guard.token)
             if len(terms) == 1:
                 self.other.revoke(self.name, guard.token)
-                time.sleep(60)
+                guard.sleep(60)
                 self.fail("the work was not interrupted")
             return "done"
 
@@ -91,7 +87,7 @@ class SyncElections(ServerTest):
                 steps.put("started")
                 guard.lost()
             finally:
-                steps.put(guard.is_held())
+                steps.put(guard.remaining() > 0)
                 self.election.stop()
 
         lead = self.threads.submit(self.election.lead, work)
@@ -109,29 +105,20 @@ class SyncElections(ServerTest):
 
     def test_loss_of_an_inner_lease_does_not_hide_the_end_of_the_term(self) -> None:
         job = self.session.hold(f"{self.name}/job", ttl=300)
-        reader, writer = (self.enterContext(end) for end in socket.socketpair())
-        reader.settimeout(30)
-
-        def block() -> None:
-            # Without Python code between these calls, both cancellations arrive during the second.
-            call: Any = operator.call
-            list(map(call, (reader.send, reader.recv), (b"x", 1), strict=False))
-
-        def work(_: tenure.sync.Guard) -> str:
-            with contextlib.suppress(tenure.LeaseLost):
-                job.run(block)
-            continued.append(True)
-            return "continued"
-
         continued: list[bool] = []
-        lead = self.threads.submit(self.election.lead, work)
-        writer.recv(1)
-        self.election.stop()
-        self.session.revoke(job.name, job.token, now=True)
-        with self.assertRaises(tenure.LeaseLost):
-            job.set_value("notices the loss")
-        writer.send(b"x")
-        self.assertEqual((lead.result(30), continued), (None, []))
+
+        def stop_both() -> None:
+            self.election.stop()
+            self.session.revoke(job.name, job.token, now=True)
+            self.assertRaises(tenure.LeaseLost, job.set_value, "notices the loss")
+            job.ensure_held()
+
+        def work(_: tenure.sync.Guard) -> None:
+            with contextlib.suppress(tenure.LeaseLost):
+                job.run(stop_both)
+            continued.append(True)
+
+        self.assertEqual((self.election.lead(work), continued), (None, []))
 
     def test_forked_child_of_the_work_does_not_campaign(self) -> None:
         ran = run_program("-c", FORKING, self.name, TENURE_ENDPOINTS=self.server.address)

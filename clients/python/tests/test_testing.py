@@ -5,9 +5,8 @@ import os
 import pathlib
 import re
 import tempfile
-import time
 import unittest
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from unittest import mock
 
 from member import Member
@@ -128,6 +127,15 @@ class Kit(unittest.IsolatedAsyncioTestCase):
 
 
 class SyncFakes(unittest.TestCase):
+    def test_fake_stands_for_a_shard_and_a_run(self) -> None:
+        def describe(shard: tenure.sync.Shard, run: tenure.sync.ScheduledRun) -> object:
+            return shard.slot + 1, run.scheduled_at.year, run.occurrence
+
+        self.addCleanup(testing.fakes._runner.cache_clear)
+        guard = testing.FakeSyncGuard(slot=3, scheduled_at=datetime(2030, 1, 2, 3, tzinfo=UTC))
+        self.addCleanup(guard._runner.close)
+        self.assertEqual(describe(guard, guard), (4, 2030, "2030-01-02T03:00"))
+
     def test_fake_guards(self) -> None:
         # The fakes' thread would stay, and other tests expect that no session is open.
         self.addCleanup(testing.fakes._runner.cache_clear)
@@ -139,7 +147,7 @@ class SyncFakes(unittest.TestCase):
 
         def work() -> None:
             guard.lose()
-            time.sleep(60)
+            guard.sleep(60)
 
         with self.assertRaises(tenure.LeaseLost):
             with testing.FakeSyncGuards(guard, testing.FakeSyncGuard("b")) as guards:

@@ -29,7 +29,7 @@ class InThread(SessionTest):
     async def expect_held_until_the_end(self, task: asyncio.Task[None]) -> None:
         await until(self.cancelled.is_set)
         await self.other.check(self.name, self.guard.token)
-        self.assertTrue(self.guard.is_held())
+        self.assertGreater(self.guard.remaining(), 0)
         self.assertFalse(task.done())
         self.finish.set()
         await self.other.hold(self.name, timeout=20)

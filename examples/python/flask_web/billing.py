@@ -29,12 +29,12 @@ def sweep(guard: tenure.sync.Guard) -> None:
 
 
 @service.shards("outbox", count=4, every=2)
-def relay(shard: tenure.sync.Guard) -> None:
+def relay(shard: tenure.sync.Shard) -> None:
     execute("INSERT INTO relays VALUES (%s, %s)", shard.slot, shard.token)
 
 
 @service.job("report", cron="* * * * *", zone="UTC", retry_after=5)
-def report(guard: tenure.sync.Guard) -> None:
+def report(guard: tenure.sync.ScheduledRun) -> None:
     execute("INSERT INTO reports VALUES (%s, %s)", guard.occurrence, guard.token)
 
 

@@ -2,6 +2,7 @@
 
 import time
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from rig import eventually
@@ -45,7 +46,7 @@ async def start_works(trial: Trial, client: Caller, **options: Any) -> dict[str,
 async def expect_prompt_stop(works: dict[str, Work]) -> None:
     began = time.monotonic()
     for kind, work in works.items():
-        await until(lambda work=work: work.has("cancelled"))
+        await until(partial(work.has, "cancelled"))
         assert time.monotonic() - began < PROMPT_SECONDS, f"the work of {kind} was stopped late"
 
 
@@ -98,8 +99,8 @@ async def all_work_keeps_its_lease_until_it_has_ended(trial: Trial) -> None:
     if "shards" in works:
         client.start("stop", call=works["shards"].call.id)
     for kind, work in works.items():
-        await until(lambda work=work: work.has("stopped"))
-        why = await eventually(lambda work=work: trial.home.why_ended(work.lease, work.token))
+        await until(partial(work.has, "stopped"))
+        why = await eventually(partial(trial.home.why_ended, work.lease, work.token))
         assert why == "released", f"the lease of {kind} has ended before its work"
 
 
@@ -142,7 +143,9 @@ async def panic_is_logged_and_counted_and_ends_nothing(trial: Trial) -> None:
 
     async def leader_is_counted() -> bool:
         elections = (await trial.home.ask("activity"))["unstable_elections"]
-        return any(one["last_term"]["name"] == leader and one.get("last_error") for one in elections)
+        return any(
+            one["last_term"]["name"] == leader and one.get("last_error") for one in elections
+        )
 
     async def job_is_counted() -> bool:
         [found] = (await trial.home.ask(f"jobs?prefix={job}/"))["jobs"]

@@ -58,7 +58,7 @@ class Site:
     def start(self, command: str) -> Machine:
         """Waits until the server is healthy."""
         if command.startswith("celery") and self._broker is None:
-            self._start_broker()
+            self.start_broker()
         with Starting():
             machine = self.launch(command)
             until("the server", lambda: machine.process.poll() or self._is_ready(machine))
@@ -121,7 +121,7 @@ class Site:
     def _is_ready(self, machine: Machine) -> bool:
         return " ready." in machine.log() if self._broker else self.health(machine)[0] == 200
 
-    def _start_broker(self) -> None:
+    def start_broker(self) -> None:
         host, port = reserve_address(self.stack).split(":")
         command = ["redis-server", "--bind", host, "--port", port, "--save", ""]
         start_server(self.stack, command, lambda log: "Ready to" in log)

@@ -95,8 +95,8 @@ class DjangoTest(RecipeTest):
             pod = self.start_pod("python manage.py locked_migrate --no-input")
             self.until("the migration", lambda: gate.execute(BLOCKED).rowcount)
             self.assertEqual(self.start("tenure revoke billing/migrate --now").exit_code(), 0)
-            self.assertEqual(pod.exit_code(), 1)
-        self.assertIn("LeaseLost", pod.log())
+            self.assertNotEqual(pod.exit_code(), 0)
+        self.assertIn("is lost: revoked", pod.log())
         self.assertEqual(self.database.query("SELECT to_regclass('account')"), "")
 
     def test_pods_without_the_lock_fail(self) -> None:

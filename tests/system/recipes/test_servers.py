@@ -15,6 +15,10 @@ pytestmark = pytest.mark.workers(3)
 
 GUNICORN = "gunicorn --bind={address} --no-control-socket"
 HOOK = f"{GUNICORN} --config=python:gunicorn_hook"
+CELERY = (
+    "celery --app=on_celery worker --concurrency=1 --queues=q{port} --loglevel=INFO "
+    "--hostname=w{port} --without-mingle --without-gossip"
+)
 WORKERS = {"sync": "", "gthread": "--threads=4", "gevent": "--worker-class=gevent"}
 SERVERS = {
     f"{app}-{kind}{preload[1:]}": f"{HOOK} {option} {preload} on_{app}:app"
@@ -23,8 +27,7 @@ SERVERS = {
     for preload in ("", "--preload")
 } | {
     "fastapi": "uvicorn on_fastapi:app --port={port} --no-access-log",
-    "celery": "celery --app=on_celery worker --concurrency=1 --queues=q{port} --loglevel=INFO "
-    "--hostname=w{port} --without-mingle --without-gossip",
+    "celery": f"{CELERY} --pool=threads",
 }
 IN_CI = ("flask-gevent-preload", "django-gthread", "fastapi", "celery")
 UWSGI = "pyuwsgi --http-socket={address} --module=on_flask:app --need-app --master"
@@ -94,6 +97,45 @@ def test_recycled_worker_repeats_no_job(site: Site, worker: str) -> None:
     until("a new leader", lambda: site.events("leader")[-1][2] != process)
     stop(machine)
     site.expect_clean_end()
+
+
+@pytest.mark.slow
+def test_recycled_worker_of_uvicorn_repeats_no_job(site: Site) -> None:
+    site.variables["FINISH_WITHIN"] = "0"
+    site.open_gate("leader")
+    site.member.start()
+    worker = "--worker-class=uvicorn.workers.UvicornWorker --max-requests=5"
+    machine = site.start(f"{HOOK} {worker} on_django:asgi")
+    site.begin_job()
+    [(_, _, process)] = site.events("job")
+    calls = len(site.events("leader"))
+    # The worker looks at its limit ten times a second, and the leader has a call in each second.
+    until("requests", lambda: site.health(machine) and len(site.events("leader")) > calls + 6)
+    assert (len(site.events("job")), site.events("leader")[-1][2]) == (1, process)
+    site.open_gate("job")
+    until("a new leader", lambda: site.events("leader")[-1][2] != process)
+    stop(machine)
+    site.expect_clean_end()
+
+
+def test_django_starts_at_import_in_the_workers_of_uvicorn(site: Site) -> None:
+    site.open_gate("leader")
+    site.member.start()
+    machine = site.start("uvicorn on_django_asgi:app --port={port} --workers=2 --no-access-log")
+    site.await_waiter("leader")
+    site.begin_job()
+    machine.process.terminate()
+    until("the stop", lambda: not site.member.ask("/v1/leases/default/billing/leader").get("held"))
+    site.open_gate("job")
+    assert machine.exit_code() == 0
+    site.expect_clean_end()
+
+
+def test_start_in_the_parent_of_celerys_workers_ends_it(site: Site) -> None:
+    site.start_broker()
+    machine = site.launch(f"{CELERY} --pool=prefork")
+    assert machine.exit_code() == 1
+    assert "a process of its own" in machine.log()
 
 
 def test_commands_and_shells_do_not_campaign(site: Site) -> None:

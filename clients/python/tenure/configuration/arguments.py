@@ -46,8 +46,10 @@ def cooldown_ms(argument: str, value: Duration) -> int:
     return round(value * 1_000)
 
 
-def margin_seconds(stop_margin: Duration, ttl: float) -> float:
+def margin_seconds(stop_margin: Duration | None, ttl: float) -> float:
     """Returns a valid stop margin in seconds."""
+    if stop_margin is None:
+        return ttl / 5
     margin = stop_margin.total_seconds() if isinstance(stop_margin, timedelta) else stop_margin
     if isinstance(margin, int | float) and not 0 <= margin <= ttl / 2:
         raise ValueError(
@@ -90,6 +92,10 @@ def check_schedule(cron: object, zone: object) -> None:
             f'cron is {cron!r}, and zone is {zone!r}: give strings, such as "0 3 * * *" and '
             '"Europe/London"'
         )
+
+
+class WrongWork(TypeError):
+    """A function is of the wrong kind for its call, so a restart would not help."""
 
 
 def check_work(call: str, work: object) -> None:

@@ -1,12 +1,11 @@
 """Certificates for https endpoints, and the client's credential."""
 
-import _ssl
 import ipaddress
 import logging
 import os
 import ssl
 
-from ..runtime import parking
+from ..runtime import native, parking
 from ..runtime.refresh import Refreshed
 from . import access, bearer
 from .access import AccessFile
@@ -130,7 +129,8 @@ def _load(files: tuple[File | AccessFile, File | None, File | None]) -> _FileCon
     # Record the files' state before reading them, so that the next check sees a concurrent change.
     made.files, made.stamps = files, _stamps(files)
     # The setter of `ssl` recurses without end if gevent has patched that module after our import.
-    vars(_ssl._SSLContext)["minimum_version"].__set__(made, ssl.TLSVersion.TLSv1_3)
+    base = native.original("ssl", "SSLContext")
+    super(base, base).minimum_version.__set__(made, ssl.TLSVersion.TLSv1_3)
     _load_ca(made, ca)
     if cert and key:
         _load_certificate(made, cert, key)

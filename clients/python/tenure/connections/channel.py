@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import itertools
-from collections.abc import Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any
 
 from ..configuration.holder import generated
@@ -36,6 +36,8 @@ class Channel:
         self._seqs = itertools.count(1)
         #: Starts the tasks that extend the grants.
         self.timer = timers.SharedTimer()
+        #: Called on the loop when work may become stuck.
+        self.supervise: Callable[[], None] = lambda: None
         #: The loop that has used the channel last.
         self.loop: asyncio.AbstractEventLoop | None = None
 

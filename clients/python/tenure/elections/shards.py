@@ -14,11 +14,11 @@ import logging
 import secrets
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import Protocol
+from typing import Protocol, cast
 
 from ..configuration.arguments import Duration, margin_seconds, pool_size, random_instance, seconds
 from ..connections.channel import Channel
-from ..guard import Guard
+from ..guard import Guard, Shard
 from ..leases.claimer import Claimer
 from ..leases.grant import Grant
 from ..leases.request import Request
@@ -27,21 +27,24 @@ from ..results import Fields
 from ..runtime import timers
 from ..runtime.cancel import CancelScope
 from .changes import report_pool_changes
-from .terms import RESTART_SECONDS_MIN, Leadership, Term
+from .terms import (
+    CLOSE_SECONDS,
+    RESTART_SECONDS_MIN,
+    SLOW_CALL_SECONDS,
+    Leadership,
+    Term,
+    failure_value,
+)
 from .work import run_term
 
 #: A worker keeps a waiter for each slot that it lacks, within these limits.
 WAITERS_MIN, WAITERS_MAX = 2, 32
 #: The time from a poll to the next after a grant, and after an error, in seconds.
 POLL_SECONDS_MIN, POLL_SECONDS = 0.1, 1.0
-#: The start of a grant's value while its work fails. The cluster counts such grants.
-FAILURE_PREFIX = "failing: "
 #: A work that has run for this long no longer counts as failing, in seconds.
 RECOVERY_SECONDS = 300.0
-#: The default pause before a work starts again, in seconds.
-RESTART_SECONDS = 5.0
 
-Work = Callable[[Guard], Awaitable[object]]
+Work = Callable[[Shard], Awaitable[object]]
 
 _log = logging.getLogger("tenure")
 
@@ -88,7 +91,7 @@ class Options:
         ttl = seconds("ttl", ttl)
         return Options(
             pool_size(count, "count"),
-            ttl / 5 if stop_margin is None else margin_seconds(stop_margin, ttl),
+            margin_seconds(stop_margin, ttl),
             max(seconds("restart_after", restart_after), RESTART_SECONDS_MIN),
             None if every is None else seconds("every", every),
         )
@@ -166,7 +169,7 @@ class Worker:
             self._waiters.pop().stop()
         while len(self._waiters) < wanted:
             margin = self._options.stop_margin
-            waiter = Leadership(self._channel, self._acquire, margin, None, watches=False)
+            waiter = Leadership(self._channel, self._acquire, margin, 0, watches=False)
             self._waiters.append(waiter)
             self._leaderships.add(waiter)
             task = asyncio.create_task(self._serve(waiter))
@@ -206,7 +209,7 @@ class Worker:
             self._leaderships.discard(waiter)
 
     async def _serve_term(self, waiter: Leadership, term: Term, cancelled: asyncio.Event) -> None:
-        slowness = asyncio.create_task(_warn_if_slow(term.guard, cancelled))
+        term.finish_within = 0 if self._options.every is None else CLOSE_SECONDS
         earlier = [one for one in self._terms.values() if one.guard.slot == term.guard.slot]
         try:
             self._terms[term.guard.token] = term
@@ -223,7 +226,6 @@ class Worker:
             if term.guard._grant.is_given_up:
                 await self._pause_after_release(term.guard)
         finally:
-            slowness.cancel()
             del self._terms[term.guard.token]
             await waiter.end_term()
 
@@ -295,23 +297,28 @@ class _Shard:
         self._value = ""
 
     async def run(self, work: Work) -> None:
+        grant, every = self._guard._grant, self._options.every
         while self._is_working():
-            cancel_recovery = timers.call_later(RECOVERY_SECONDS, self._publish, "")
+            if every is not None:
+                grant.slow_at = grant.channel.after(max(every, SLOW_CALL_SECONDS))
+            recovery = self._value and timers.call_later(RECOVERY_SECONDS, self._publish, "")
             try:
                 pause = await self._call(work)
             finally:
-                cancel_recovery()
+                grant.slow_at = None
+                if recovery:
+                    recovery()
             if self._is_working():
                 await timers.sleep(pause)
 
     def _is_working(self) -> bool:
-        return self._term.is_valid() and self._guard.is_held()
+        return not self._term.is_cancelled and not self._guard._ending()
 
     # Returns the pause before the next call.
     async def _call(self, work: Work) -> float:
         pause, scope = self._options.restart_after, CancelScope()
         try:
-            started = work(self._guard)
+            started = work(cast(Shard, self._guard))
             if not inspect.isawaitable(started):
                 raise TypeError("shards needs an async function, or tenure.in_thread(function)")
             await started
@@ -322,7 +329,7 @@ class _Shard:
                 scope.task.uncancel()
             message = "the work of shard %r has failed with %r: starting it again in %g s"
             _log.error(message, self._guard.name, error, pause, exc_info=error)
-            self._publish(FAILURE_PREFIX + type_of(error))
+            self._publish(failure_value(error))
             return pause
         self._publish("")
         if self._options.every is not None:
@@ -348,20 +355,3 @@ class _Shard:
         if value != self._value and self._is_working():
             self._value = value
             self._guard._channel.spawn(send())
-
-
-# A message can hold secrets.
-def type_of(error: BaseException) -> str:
-    """The name of an error's class, or of the first error in a group."""
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return type(error).__name__
-
-
-async def _warn_if_slow(guard: Guard, cancelled: asyncio.Event) -> None:
-    await cancelled.wait()
-    await timers.sleep(guard.ttl)
-    message = (
-        "the work of shard %r still runs %g s after its cancellation, so the shard cannot move"
-    )
-    _log.warning(message, guard.name, guard.ttl)

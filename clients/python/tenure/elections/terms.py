@@ -4,8 +4,8 @@
         ▲                          └─ loss, revoke, margin, stop: cancelled ─┘       │
         └──────────────────────── unless stopped, or the work has ended by itself ───┘
 
-Only `end_term` releases a lease that is still held, and its caller has waited for the work. With
-`restart_after`, a work that fails by itself also leads to `begin_term`, which then pauses first.
+Only `end_term` releases a lease that is still held, and its caller has waited for the work. A
+work that fails by itself also leads to `begin_term`, which then pauses first.
 """
 
 import asyncio
@@ -13,6 +13,7 @@ import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Collection
 
+from ..configuration.arguments import WrongWork
 from ..connections.channel import Channel
 from ..guard import Guard
 from ..leases import blocks
@@ -30,8 +31,14 @@ from .changes import report_changes
 
 #: How long a closing session waits for work to end, in seconds.
 CLOSE_SECONDS = 3.0
+#: The default pause before a work starts again, in seconds.
+RESTART_SECONDS = 5.0
 #: A work that fails at once must not flood the cluster.
 RESTART_SECONDS_MIN = 0.25
+#: The start of a grant's value while its work fails. The cluster counts such grants.
+FAILURE_PREFIX = "failing: "
+#: A call with `every` is slow after this many seconds, or after `every` if that is longer.
+SLOW_CALL_SECONDS = 60.0
 
 _log = logging.getLogger("tenure")
 
@@ -44,6 +51,10 @@ class Term:
         #: The holder to which `end` transfers the grant, instead of releasing it.
         self.successor: str | None = None
         self.is_cancelled = False
+        #: How long a cancelled blocking call may continue before its guard tells it to stop.
+        self.finish_within = 0.0
+        #: The value that `end` publishes before the release.
+        self.last_value: str | None = None
         #: The error that ends `lead` after this term.
         self.failure: OtherCluster | None = None
         self.has_ended = asyncio.Event()
@@ -59,17 +70,16 @@ class Term:
         if not self.is_cancelled:
             self.is_cancelled = True
             self._cancel_work()
+            stop = ("cancelled", "its term is ending")
+            if self.finish_within:
+                timers.call_later(self.finish_within, self._grant.stop_work, *stop)
+            else:
+                self._grant.stop_work(*stop)
 
     def is_valid(self) -> bool:
         """Whether `lead` ends with the work's result or exception."""
         # The work can notice a revoke, and end, before it is cancelled.
         return not self.is_cancelled and self.guard._loss() is None and self.guard.ending is None
-
-    def overrun(self) -> float:
-        """The seconds since the lease was lost. Thread-safe."""
-        if self._grant.is_given_up and not self.is_cancelled:
-            return 0.0  # The work has released the lease itself, and may continue.
-        return self._grant.overrun()
 
     async def end(self) -> None:
         """Releases the lease. After a failure, the session continues to release it."""
@@ -79,13 +89,24 @@ class Term:
         try:
             with contextlib.suppress(TenureError):
                 if self.successor is None:
-                    release = self._grant.give_up("release", {})
+                    release = self._grant.give_up("release", {}, after=self._publish())
                 else:
                     release = self._grant.give_up("transfer", {"to": self.successor})
                 if release is not None and self.failure is None:
                     await self._await_release(release)
         finally:
             self.has_ended.set()
+
+    def _publish(self) -> asyncio.Task[None] | None:
+        async def send() -> None:
+            grant = self._grant
+            body = grant.key.body(grant.belief.token) | {"ttl_ms": grant.belief.ttl_ms}
+            with contextlib.suppress(TenureError):
+                await grant.channel.ask("extend", **body, value=self.last_value)
+
+        if self.last_value is None or self.guard._last_value or self._grant.lost():
+            return None
+        return self._grant.channel.spawn(send())
 
     # A close subtracts the time that this release has waited in vain from its own timeout.
     async def _await_release(self, release: asyncio.Task[TenureError | None]) -> None:
@@ -118,7 +139,7 @@ class Leadership:
         channel: Channel,
         campaign: Callable[[], Awaitable[Guard]],
         stop_margin: float,
-        restart_after: float | None,
+        restart_after: float,
         watches: bool = True,
     ) -> None:
         #: Whether each term watches its lease. The terms of shards share one watch instead.
@@ -145,8 +166,10 @@ class Leadership:
 
     def restarts_after(self, name: str, error: BaseException) -> bool:
         """The work has failed by itself. Returns whether `lead` campaigns again."""
-        if self._restart_after is None:
+        if isinstance(error, WrongWork):
             return False
+        if self.term is not None:
+            self.term.last_value = failure_value(error)
         self._pause = max(self._restart_after, RESTART_SECONDS_MIN)
         message = "the work of election %r has failed with %r: campaigning again in %g s"
         _log.error(message, name, error, self._pause, exc_info=error)
@@ -173,6 +196,13 @@ class Leadership:
             await term.end()
             if term.failure is not None and not self.is_stopped:
                 raise term.failure
+
+
+def failure_value(error: BaseException) -> str:
+    """Names the error's class, or that of the first error in a group. A message can hold secrets."""
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    return FAILURE_PREFIX + type(error).__name__
 
 
 def log_cancelled(name: str, error: BaseException) -> None:

@@ -4,6 +4,7 @@ import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 
+from ..configuration.arguments import WrongWork
 from ..guard import Guard
 from ..leases import blocks
 from ..leases.blocks import Block
@@ -35,14 +36,15 @@ async def run_term[Result](
             if not term.is_cancelled:
                 started = work(term.guard)
                 if not inspect.isawaitable(started):
-                    raise TypeError(
+                    raise WrongWork(
                         "lead needs an async function: for blocking work, pass "
                         "tenure.in_thread(function), or use tenure.sync"
                     )
                 returned = Returned(await started)
         except BaseException as error:  # In a task, SystemExit would stop the loop at once.
             failure = error
-        is_valid, block.is_open = term.is_valid(), False
+        is_valid = term.is_valid()
+        blocks.leave(block)
 
     task, interruption = asyncio.create_task(run()), None
     task.add_done_callback(lambda _: cancelled.set())

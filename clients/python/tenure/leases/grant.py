@@ -4,12 +4,14 @@ held ─┬─ release or transfer ─────────────▶ re
       ├─ the cluster reports the end ─────▶ the reported reason
       ├─ revoked, and safe_until passes ──▶ revoked
       └─ no extend succeeds in time ──────▶ unheard
+
+Work under the grant gets a *stop* before that, if possible, and the extends continue meanwhile.
 """
 
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from ..belief import Belief, Lost
@@ -19,6 +21,7 @@ from ..outcome import GONE, REFUSED, LeaseLost, Refused, TenureError, Unknown
 from ..results import End, Fields
 from ..runtime import timers
 from ..runtime.clock import SECOND
+from ..runtime.native import running_loop
 from .key import Key, Keys
 
 #: How long the notice of a revoke waits for the operator's reason, in seconds.
@@ -31,7 +34,7 @@ _log = logging.getLogger("tenure")
 
 
 class Grant:
-    """Any thread may call `lost`, `remaining` and `error`. The rest runs on the session's loop."""
+    """Any thread may call `lost`, `stop`, `remaining` and `error`. The rest runs on the session's loop."""
 
     def __init__(
         self, channel: Channel, keys: Keys, key: Key, belief: Belief, starts: bool = True
@@ -56,12 +59,20 @@ class Grant:
         #: For each running call of `guard.run`, the function with which a close cancels it, and
         #: the call's task, if it has one.
         self.runs: dict[Callable[[], None], object] = {}
-        #: The threads of `in_thread` that work under the grant.
+        #: The calls of `in_thread` and `asyncio.to_thread` that work under the grant.
         self.threads: set[object] = set()
+        #: The open blocks of the grant.
+        self.blocks: set[object] = set()
         #: Why the work must end, although the grant is still extended.
-        self.stop: Lost | None = None
-        #: How long before `safe_until` the work must stop, in ns.
-        self._margin = 0
+        self._stop: Lost | None = None
+        #: When the work was first asked to stop, and when its current call becomes slow, in holder
+        #: time.
+        self.stopped_at: int | None = None
+        self.slow_at: int | None = None
+        #: Called on the loop at least once a second, except during the first.
+        self.on_tick: Callable[[], None] | None = None
+        #: How long before `safe_until` a job or a term must stop, in ns.
+        self._margin: int | None = None
         #: Whether a job or a term runs under the grant: from `begin_work` until `give_up`.
         self._has_work = False
         #: Whether the grant was lost during that work or a run, and its release waits for the end.
@@ -97,6 +108,10 @@ class Grant:
         """The seconds until `safe_until`, or zero if the grant is over."""
         return 0.0 if self.lost() else self.belief.remaining(self.channel.clock.now()) / SECOND
 
+    def stop(self) -> Lost | None:
+        """Why the work must end before the grant does. A guard without work gets no stop."""
+        return self._stop or (self.belief.doom if self.blocks or self._has_work else None)
+
     def overrun(self) -> float:
         """The seconds since the belief has ended, or zero. Thread-safe."""
         return max(0, self.channel.clock.now() - (self.ended_at or self.safe_until)) / SECOND
@@ -117,6 +132,7 @@ class Grant:
         lost = self.lost()
         if lost is not None and not self._has_ended and not self.channel.is_inherited():
             self.end(lost)
+            self._supervise()
             # Unless the cluster reported its end, the grant may still exist.
             is_gone = lost.end or lost.why == "lost"
             self.is_release_due = (self.awaits_work() or bool(self.runs)) and not is_gone
@@ -152,9 +168,9 @@ class Grant:
         self._announce_doom()
 
     def stop_work(self, why: str, reason: str) -> None:
-        """Tells a job or a term to end. The extends continue, and protect its cleanup."""
-        if self.stop is None:
-            self.stop = Lost(self.belief.token, why, reason)
+        """Tells the work to end. The extends continue, and protect its cleanup."""
+        if self._stop is None:
+            self._stop = self.belief.doom or Lost(self.belief.token, why, reason)
             self._announce_doom()
 
     def awaits_work(self) -> bool:
@@ -164,10 +180,8 @@ class Grant:
     def begin_work(self, stop_margin: float) -> None:
         """A job or a term begins. Calls `stop_work` when only `stop_margin` seconds are left."""
         self._has_work = True
-        if stop_margin and self.lost() is None:
-            self._margin = int(stop_margin * SECOND)
-            watch = asyncio.create_task(self._watch_margin())
-            self.listeners.append(watch.cancel)
+        self._margin = int(stop_margin * SECOND)
+        if self.lost() is None:
             self._stop_extends()
             self._start()
 
@@ -255,7 +269,13 @@ class Grant:
             cause = f"{doom.why}: {doom.reason}" if doom.reason else doom.why
             self.warn(f"lease {self.key.name!r}: token {doom.token} is ending: {cause}")
 
+    def _supervise(self) -> None:
+        if self.blocks and running_loop() is self.channel.loop is not None:
+            self.channel.supervise()
+
     def _announce_doom(self) -> None:
+        self.stopped_at = self.stopped_at or self.channel.clock.now()
+        self._supervise()
         for listener in list(self.doom_listeners):
             listener()
         self._warn_of_doom()
@@ -317,39 +337,52 @@ class Grant:
             ends = first.sent_at + int(DEADLINE_SECONDS * SECOND) if first else ends
             await self.channel.call(verb, body, ttl=ttl, ends=ends, first=first).run()
 
+    # It runs only while an extend is open or has failed.
     async def _watch_margin(self) -> None:
-        while self.channel.until(self.safe_until - self._margin):
-            await self.channel.sleep_until(self.safe_until - self._margin)
-        why = self.belief.doom.why if self.belief.doom else "unheard"
-        reason = f"no extend succeeded before the margin of {self._margin / SECOND:g} s"
+        margin = int(self.ttl * SECOND / 5) if self._margin is None else self._margin
+        while self.channel.until(self.safe_until - margin):
+            await self.channel.sleep_until(self.safe_until - margin)
+        if not margin or self.stop() or not (self.blocks or self._has_work):
+            return
+        reason = f"no extend succeeded before the margin of {margin / SECOND:g} s"
         if failure := self.belief.last_failure():
             reason += f": {failure}"
-        self.stop_work(why, reason)
+        self.stop_work("unheard", reason)
         self.warn(f"lease {self.key.name!r} is almost lost, so its work must stop: {reason}")
 
     # A large margin must leave an extend the time for a second attempt.
     def _extend_at(self) -> int:
-        latest = self.safe_until - self._margin - int(self.ttl * SECOND / 4)
-        planned = self.belief.extend_at
-        return min(planned, latest) if self._margin else planned
+        if not self._margin:
+            return self.belief.extend_at
+        return min(
+            self.belief.extend_at, self.safe_until - self._margin - int(self.ttl * SECOND / 4)
+        )
 
     async def _keep(self) -> None:
-        belief, is_retry = self.belief, False
         while self.lost() is None:
-            now = self.channel.clock.now()
-            if belief.doom is not None:
-                await self.channel.sleep_until(self.safe_until)
-            elif now < self._extend_at():
-                await self.channel.sleep_until(min(self._extend_at(), self.safe_until))
+            self._supervise()
+            due = self.safe_until if self.belief.doom else min(self._extend_at(), self.safe_until)
+            if not (seconds := self.channel.until(due)):
+                await self._extend_in_time()
+            elif self.on_tick is None:
+                await self.channel.sleep_until(due)
             else:
-                self._extend_started = now
+                self.on_tick()
+                await timers.sleep(min(seconds, timers.STEP_SECONDS))
+        self.settle()
+
+    async def _extend_in_time(self) -> None:
+        watch, is_retry = asyncio.create_task(self._watch_margin()), False
+        try:
+            while self.lost() is None and self.belief.doom is None:
+                self._extend_started = self.channel.clock.now()
                 try:
-                    await self.extend(self.safe_until, is_keep_alive=not is_retry)
-                    is_retry = False
+                    return await self.extend(self.safe_until, is_keep_alive=not is_retry)
                 except TenureError as error:
                     is_retry = True
                     await self._extend_failed(refusal_of(error))
-        self.settle()
+        finally:
+            watch.cancel()
 
     async def _extend_failed(self, problem: Fields | None) -> None:
         if self.lost() is not None:
@@ -373,6 +406,22 @@ class Grant:
                 reason: str | None = lease[part].get(field)
                 return reason
         return None
+
+
+@contextlib.contextmanager
+def listening(
+    grants: Iterable[Grant], listener: Callable[[], object], with_doom: bool = False
+) -> Iterator[None]:
+    """Calls `listener` at the end of each grant, and `with_doom` also at its stop. Thread-safe."""
+    lists = [grant.listeners for grant in grants]
+    lists += [grant.doom_listeners for grant in grants if with_doom]
+    for listeners in lists:
+        listeners.append(listener)
+    try:
+        yield
+    finally:
+        for listeners in lists:
+            listeners.remove(listener)
 
 
 def cooldown_fields(ms: int) -> Fields:

@@ -12,14 +12,14 @@ from types import TracebackType
 from typing import Any, Self
 
 from ..belief import Lost
-from ..outcome import LeaseLost, Refused, TenureError
+from ..outcome import Interrupted, LeaseLost, Refused, TenureError
 from ..results import Fields
 from ..runtime import timers
 from ..runtime.cancel import CancelScope
 from ..runtime.repeat import Repeater
 from . import blocks, threads
 from .blocks import Block
-from .grant import Grant, reported_loss
+from .grant import Grant, listening, reported_loss
 
 _log = logging.getLogger("tenure")
 
@@ -35,11 +35,12 @@ class Holding:
         self._is_borrowed = False
         #: Whether the outermost block has ended.
         self._is_finished = False
-        #: Whether the session's close has cancelled a call of `run`.
-        self._is_closing = False
 
     def is_held(self) -> bool:
-        """Whether this process may act as the holder now. Thread-safe."""
+        """Whether this process holds the lease, and its work may continue. Thread-safe."""
+        if self._interruption():
+            self._note_loss_seen()
+            return False
         return self.remaining() > 0
 
     def remaining(self) -> float:
@@ -52,11 +53,13 @@ class Holding:
         return remaining
 
     def ensure_held(self) -> None:
-        """Raises LeaseLost unless the lease is held. Thread-safe. In a cancelled call of
-        `in_thread`, it raises CancelledError."""
+        """Raises LeaseLost unless `is_held()`. Thread-safe. In a cancelled call of `in_thread`, it
+        raises CancelledError."""
         if threads.is_cancelled(self._grants[0]):
             raise asyncio.CancelledError
-        if error := self._error():
+        self._ensure_believed()
+        if error := self._interruption():
+            self._note_loss_seen()
             raise error
 
     async def lost(self) -> Lost:
@@ -70,8 +73,8 @@ class Holding:
         return error.lost
 
     async def wait_ending(self) -> Lost:
-        """Waits until the lease is revoked or lost, and returns the reason. A revoked lease is still
-        held for `remaining()` seconds, in which the program can finish and release it."""
+        """Waits until the lease is revoked or lost, or its work must stop, and returns the reason.
+        The program has `remaining()` seconds to finish and release it."""
         changed = asyncio.Event()
         with self._listening(changed.set, with_doom=True):
             while (ending := self._ending()) is None:
@@ -84,9 +87,9 @@ class Holding:
     async def run[Result](
         self, work: Awaitable[Result] | Callable[..., Awaitable[Result]], /, *args: Any
     ) -> Result:
-        """Awaits `work`, or `work(*args)`, and returns its result. If the lease is lost, cancels
-        the work, waits until it has ended, and raises LeaseLost. So does the session's close. Does
-        not release the lease. For blocking work, pass `tenure.in_thread(function)`."""
+        """Awaits `work`, or `work(*args)`, and returns its result. At a revoke, a close, or a fifth
+        of the ttl before a loss, it cancels the work, waits until that has ended, and raises
+        LeaseLost. Does not release the lease. For blocking work, pass `tenure.in_thread(function)`."""
         if error := self._error() or self._interruption():
             if isinstance(work, Coroutine):
                 work.close()
@@ -98,7 +101,7 @@ class Holding:
 
         def interrupt() -> None:
             # A second cancellation would cut the work's cleanup short.
-            if not scope.is_ending():
+            if not scope.is_ending() and self._interruption():
                 scope.cancel()
 
         def stop() -> None:
@@ -108,11 +111,17 @@ class Holding:
 
         blocks.enter(block)
         try:
-            with scope, self._listening(stop), self._working(interrupt, scope.task):
+            with (
+                scope,
+                self._listening(stop),
+                self._listening(interrupt, with_doom=True),
+                self._working(scope.task),
+            ):
                 result = await _awaitable(work, args)
+            error = self._error_after(block, scope.is_cancelled)
         finally:
-            block.is_open = False
-        if error := (self._error() or self._interruption()) if scope.is_cancelled else self._loss():
+            blocks.leave(block)
+        if error:
             raise error
         return result
 
@@ -142,9 +151,10 @@ class Holding:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        block = self._close_block(self._current_block())
+        block = self._current_block()
+        stop = self._close_block(block)
         error = self._failure(block, error)
-        loss = await self._finish(block, error)
+        loss = await self._finish(block, error) or stop
         if loss is not None and error is None and self._has_handled_loss(block):
             self._grants[0].warn(loss)
         elif loss is not None:
@@ -160,14 +170,30 @@ class Holding:
 
     def _interruption(self) -> LeaseLost | None:
         """Why the work must end while its leases are held. Ask only in order to tell the work."""
-        if not self._is_closing:
-            return None
-        grant = self._grants[0]
-        return grant.error(Lost(grant.belief.token, "closed"))
+        for grant in self._grants:
+            if (stop := grant.stop()) and not self._error():
+                return self._interrupted_by(stop)
+        return None
+
+    def _interrupted_by(self, stop: Lost) -> Interrupted:
+        return Interrupted(self._grants[0].key.name, stop)
+
+    def _error_after(self, block: Block, was_cancelled: bool) -> LeaseLost | None:
+        """What a call of `run` raises. Work that has not seen a stop has done everything."""
+        loss = self._error() if was_cancelled else self._loss()
+        return loss or (self._interruption() if was_cancelled or block.saw_loss else None)
+
+    def _ensure_believed(self) -> None:
+        if error := self._error():
+            raise error
+
+    def _stop_work(self, why: str, reason: str) -> None:
+        for grant in self._grants:
+            grant.stop_work(why, reason)
 
     @contextlib.contextmanager
-    def _working(self, cancel: Callable[[], None], task: object = None) -> Iterator[None]:
-        """Surrounds the work of `run`. An interruption calls `cancel`."""
+    def _working(self, task: object = None) -> Iterator[None]:
+        """Surrounds the work of `run`, which a close stops."""
         grants = self._grants
         outer = (grant for grant in blocks.enclosing_grants() if grant.channel is self._channel)
         is_in_job_or_term = any(grant.awaits_work() for grant in outer)
@@ -175,8 +201,7 @@ class Holding:
         def on_close() -> None:
             # A close cancels a job or a term as a whole, and its cleanup may still use locks.
             if not is_in_job_or_term:
-                self._is_closing = True
-                cancel()
+                self._stop_work("closed", "its session is closing")
 
         for grant in grants:
             grant.runs[on_close] = task
@@ -187,10 +212,7 @@ class Holding:
                 grant.end_run(on_close)
 
     def _repeat_cancellation(self, task: asyncio.Task[Any]) -> Repeater:
-        return Repeater(task, self._subject(), self._error)
-
-    def _subject(self) -> str:
-        return f"the work under the lease {self._grants[0].key.name!r}"
+        return Repeater(task, self._grants[0].key.name, self._error)
 
     def _needs_ending(self) -> bool:
         """Whether a release has anything left to do. Thread-safe."""
@@ -205,7 +227,7 @@ class Holding:
 
     def _open_block(self, block: Block) -> Block:
         if self._is_finished:
-            self.ensure_held()  # Unlike a lock, a guard does not take its lease again.
+            self._ensure_believed()  # Unlike a lock, a guard does not take its lease again.
         self._is_borrowed = False
         self._blocks.append(block)
         blocks.enter(block)
@@ -219,13 +241,15 @@ class Holding:
         # A framework may enter a block in one task or thread, and leave it in another.
         return own[-1] if own else next(iter(self._blocks), Block(self._grants, releases=True))
 
-    def _close_block(self, block: Block) -> Block:
+    def _close_block(self, block: Block) -> LeaseLost | None:
+        """Returns the stop that has cut the block short, if any."""
+        stop = self._interruption() if block.saw_loss else None
         self._blocks = [other for other in self._blocks if other is not block]
-        block.is_open = False
+        blocks.leave(block)
         if block.task is not None:
             for grant in block.grants:
                 grant.tasks.remove(block.task)
-        return block
+        return stop
 
     async def _finish(self, block: Block, _error: BaseException | None) -> TenureError | None:
         """Releases the grants, unless the block is an inner one. Returns the loss, if any."""
@@ -288,17 +312,10 @@ class Holding:
         for block in blocks.enclosing(self._grants[0]):
             block.saw_loss = True
 
-    @contextlib.contextmanager
-    def _listening(self, listener: Callable[[], None], with_doom: bool = False) -> Iterator[None]:
-        lists = [grant.listeners for grant in self._grants]
-        lists += [grant.doom_listeners for grant in self._grants if with_doom]
-        for listeners in lists:
-            listeners.append(listener)
-        try:
-            yield
-        finally:
-            for listeners in lists:
-                listeners.remove(listener)
+    def _listening(
+        self, listener: Callable[[], None], with_doom: bool = False
+    ) -> contextlib.AbstractContextManager[None]:
+        return listening(self._grants, listener, with_doom)
 
 
 def _awaitable[Result](
@@ -321,8 +338,8 @@ async def _call_back(callback: Callable[[Lost], object], name: str, lost: Lost) 
 
 @contextlib.contextmanager
 def logging_failure(name: str) -> Iterator[None]:
-    """Logs the exception of an `on_lost` callback, which has no caller to raise it to."""
+    """Logs the exception of an `on_lost` or `on_stop` callback, which has no caller to raise it to."""
     try:
         yield
     except Exception:
-        _log.exception("the on_lost callback of lease %r raised; its work may still run", name)
+        _log.exception("a callback of lease %r raised; its work may still run", name)

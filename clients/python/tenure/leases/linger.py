@@ -58,8 +58,8 @@ class Linger:
 
         def run() -> None:
             try:
-                channel.loop = native.new_event_loop()
-                parking.run_loop(channel.loop, self._keep_all(channel))
+                loop = channel.loop = native.Loop()
+                parking.run_loop(loop, self._keep_all(channel))
             finally:
                 _running.discard(self)
 

@@ -75,6 +75,7 @@ class _Worker[Result](threading.Thread):
 
     def run(self) -> None:
         try:
+            self._variables.run(blocks.adopt)
             self._outcome.set_result(self._variables.run(self._work))
         except BaseException as error:
             self._outcome.set_exception(error)

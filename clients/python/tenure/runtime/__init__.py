@@ -3,6 +3,7 @@
 clock      elapsed time, as a holder must count it
 timers     real time under freezegun
 cancel     cancels a block; `repeat` repeats a dropped cancellation
+children   the processes of a blocking work
 native     real threads under gevent
 refresh    reads files and resolves names on threads of its own
 terminate  releases leases on SIGTERM; `signals` recognizes the program's handlers

@@ -59,8 +59,7 @@ def _after_in_child() -> None:
 
 def _cut_off(descriptor: int) -> None:
     """Replaces the child's copy with a disconnected socket, without affecting the parent."""
-    dead, peer = original("_socket", "socketpair")()
-    peer.close()
+    dead = original("socket", "SocketType")()
     os.dup2(dead.fileno(), descriptor, inheritable=False)
     dead.close()
 
@@ -74,9 +73,12 @@ def _separate(loop: asyncio.AbstractEventLoop) -> None:
     """
     if sys.platform != "linux":
         return  # A child does not inherit the kqueue of macOS.
-    selector = getattr(loop, "_selector", None)  # uvloop has none, and separates its loops itself.
     epoll: Any = getattr(selectors, "EpollSelector", ())  # gevent removes it.
-    if selector is None or not isinstance(selector, epoll) or not selector.get_map():
+    parts = getattr(
+        loop, "__dict__", {}
+    ).values()  # uvloop has none, and separates its loops itself.
+    selector = next((part for part in parts if isinstance(part, epoll)), None)
+    if selector is None or not selector.get_map():
         return
     with select.epoll() as own:
         for key in selector.get_map().values():

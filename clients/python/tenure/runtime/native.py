@@ -9,11 +9,13 @@ The package does not depend on gevent, and never imports it first.
 import _thread
 import asyncio
 import importlib
+import select
 import selectors
 import sys
 import threading
 import time
 from collections.abc import Callable
+from contextvars import Context
 from typing import Any
 
 from .system import monotonic as monotonic
@@ -35,30 +37,47 @@ def original(module: str, name: str) -> Any:
     return getattr(importlib.import_module(module), name)
 
 
-class _Loop(asyncio.SelectorEventLoop):
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    """The event loop that runs in this thread, if any."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+class _RealSelector(selectors.SelectSelector):
+    """Needs no hub of gevent."""
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        keys = {key.fd: key for key in self.get_map().values()}
+        if sys.platform == "win32":
+            reads = [fd for fd, key in keys.items() if key.events & selectors.EVENT_READ]
+            writes = [fd for fd, key in keys.items() if key.events & selectors.EVENT_WRITE]
+            # Windows has no `poll`, and reports a failed connect only in the third set.
+            reads, writes, failed = original("select", "select")(reads, writes, writes, timeout)
+            ready = [(fd, selectors.EVENT_READ) for fd in reads]
+            ready += [(fd, selectors.EVENT_WRITE) for fd in {*writes, *failed}]
+        else:
+            masks = {selectors.EVENT_READ: select.POLLIN, selectors.EVENT_WRITE: select.POLLOUT}
+            poll = original("select", "poll")()
+            for fd, key in keys.items():
+                poll.register(fd, sum(mask for event, mask in masks.items() if key.events & event))
+            polled = poll.poll(None if timeout is None else timeout * 1_000)
+            # An error counts as both events.
+            failed = ~(select.POLLIN | select.POLLOUT)
+            ready = [(fd, it) for fd, got in polled for it in masks if got & (masks[it] | failed)]
+        return [(keys[fd], event) for fd, event in ready if keys[fd].events & event]
+
+
+class Loop(asyncio.SelectorEventLoop):
+    """An event loop that needs no hub of gevent, and keeps real time."""
+
+    def __init__(self) -> None:
+        self.selector = _RealSelector() if is_green() else selectors.DefaultSelector()
+        super().__init__(self.selector)
+
     def time(self) -> float:
         return monotonic()
-
-
-def new_event_loop() -> asyncio.AbstractEventLoop:
-    """An event loop that needs no hub of gevent, and keeps real time."""
-    if not is_green():
-        return _Loop()
-
-    if sys.platform == "win32":
-
-        class Selector(selectors.SelectSelector):
-            def _select(self, reads: Any, writes: Any, _: Any, timeout: float | None) -> Any:
-                # Windows has no `poll`, and reports a failed connect only in the third set.
-                ready = original("select", "select")(reads, writes, writes, timeout)
-                return ready[0], ready[1] + ready[2], []
-
-    else:
-
-        class Selector(selectors.PollSelector):
-            _selector_cls = staticmethod(original("select", "poll"))
-
-    return _Loop(Selector())
 
 
 class Thread:
@@ -67,14 +86,13 @@ class Thread:
     def __init__(self, name: str, target: Callable[[], object]) -> None:
         self._target, self._has_ended = target, False
         self._thread: threading.Thread | None = None
-        #: The key of the thread in `sys._current_frames`.
-        self.ident: int | None
         if is_green():
-            self.ident = original("_thread", "start_new_thread")(self._run, ())
+            original("_thread", "start_new_thread")(self._run, ())
         else:
-            self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+            self._thread = threading.Thread(
+                target=self._run, name=name, daemon=True, context=Context()
+            )
             self._thread.start()
-            self.ident = self._thread.ident
 
     def is_alive(self) -> bool:
         """Whether the target has not returned yet."""

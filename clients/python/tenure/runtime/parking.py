@@ -18,18 +18,15 @@ The module has no lock, because a signal handler can fork. Each side publishes i
 it reads the other's.
 """
 
-# A connection would import these later. A thread that forks may hold the import lock, and the
-# client's thread would then be stuck in the middle of that import.
-import _strptime  # type: ignore[import-not-found]  # noqa: F401
 import asyncio
 import contextlib
-import encodings.idna  # noqa: F401
+import time
 import weakref
 from collections.abc import Coroutine, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .native import monotonic, original
+from .native import Loop, monotonic, original, running_loop
 from .system import register_at_fork
 
 #: The longest delay of a fork, in seconds.
@@ -38,6 +35,11 @@ WAIT_SECONDS = 2.0
 PARK_SECONDS = 0.25
 ATTEMPT_SECONDS = 0.02
 POLL_SECONDS = 0.001
+
+# A connection would import the modules of these calls later. A thread that forks may hold the import
+# lock, and the client's thread would then be stuck in the middle of that import.
+time.strptime("2000", "%Y")
+"a".encode("idna")
 
 # No other greenlet may run inside a fork.
 _thread_id = original("_thread", "get_ident")
@@ -108,9 +110,9 @@ def busy() -> Iterator[None]:
         _activities.pop(thread, None)
 
 
-def run_loop(loop: asyncio.AbstractEventLoop, main: Coroutine[Any, Any, None]) -> None:
-    """Runs a loop of `native.new_event_loop` until `main` has ended, and closes it."""
-    selector = vars(loop)["_selector"]
+def run_loop(loop: Loop, main: Coroutine[Any, Any, None]) -> None:
+    """Runs a loop until `main` has ended, and closes it."""
+    selector: Any = loop.selector
     select = selector.select
     with busy(), contextlib.closing(loop):
         activity = _activities[_thread_id()]
@@ -141,7 +143,7 @@ def note_dial() -> None:
 def _before_fork() -> None:
     thread = _thread_id()
     # This thread's own loop stands still meanwhile, and may have leases to extend.
-    patience = WAIT_SECONDS if asyncio._get_running_loop() is None else PARK_SECONDS
+    patience = WAIT_SECONDS if running_loop() is None else PARK_SECONDS
     deadline = monotonic() + patience
     while not _park(thread, patience) and monotonic() < deadline:
         pass
@@ -168,7 +170,7 @@ def _park_program_loops() -> list[_Dial]:
     asked = []
     for reference, dial in _dials.copy().items():
         loop = reference()
-        if loop is None or loop is asyncio._get_running_loop() or not loop.is_running():
+        if loop is None or loop is running_loop() or not loop.is_running():
             continue
         if monotonic() < dial.until:
             with contextlib.suppress(RuntimeError):  # The loop is closed.

@@ -1,14 +1,13 @@
 """What the guards of all jobs share: a job that has received a cancellation is no success.
 
-A close, the stop margin or `max_time` calls `Grant.stop_work`. The job receives that through `run`,
-`ending` or `wait_ending`. A job that ends without having received it has done all its work.
+The job receives a stop through a cancellation, or by asking its guard.
+A job that ends without having received it has done all its work.
 """
 
 import asyncio
 import contextlib
 import logging
 import threading
-from collections.abc import Callable, Iterator
 from typing import Self
 
 from ..belief import Lost
@@ -16,7 +15,7 @@ from ..guard import Guard
 from ..leases import blocks
 from ..leases.blocks import Block
 from ..leases.grant import Grant
-from ..outcome import Interrupted, LeaseLost, TenureError
+from ..outcome import Interrupted, TenureError
 from ..runtime import timers
 from ..runtime.signals import is_clean_exit
 from .sigterm_watch import SigtermWatch
@@ -79,12 +78,10 @@ class JobGuard(Guard):
         async def watch() -> None:
             await self._channel.sleep_until(ends)
             reason = f"it has run for its max_time of {max_time:.12g} s"
-            fate = "is cancelled" if self._grant.runs else "must stop, but is not in guard.run"
             self._grant.stop_work("timed_out", reason)
             # The work may be stuck in a call that no cancellation ends, so log before its end.
-            _log.warning(
-                "occurrence %s: the job %r %s: %s", self.occurrence, self.name, fate, reason
-            )
+            message = "occurrence %s: the job %r must stop: %s"
+            _log.warning(message, self.occurrence, self.name, reason)
 
         self._grant.listeners.append(asyncio.create_task(watch()).cancel)
 
@@ -113,24 +110,12 @@ class JobGuard(Guard):
         if self._received is None and not self._error():
             self._received = Lost(self.token, "cancelled", _CANCELLED)
 
-    def _interruption(self) -> LeaseLost | None:
-        stop = next((grant.stop for grant in self._grants if grant.stop), None)
-        if stop is None or self._error():
-            return None
+    def _interrupted_by(self, stop: Lost) -> Interrupted:
         self._received = self._received or stop
-        return self._received_error()
+        return Interrupted(self.name, self._received)
 
     def _received_error(self) -> Interrupted | None:
         return None if self._received is None else Interrupted(self.name, self._received)
-
-    @contextlib.contextmanager
-    def _working(self, cancel: Callable[[], None], task: object = None) -> Iterator[None]:
-        def on_change() -> None:
-            if self._interruption():
-                cancel()
-
-        with super()._working(cancel, task), self._listening(on_change, with_doom=True):
-            yield
 
     def _open_block(self, block: Block) -> Block:
         super()._open_block(block)

@@ -14,7 +14,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import Protocol
+from typing import Protocol, cast
 
 from ..configuration.arguments import (
     Duration,
@@ -25,7 +25,7 @@ from ..configuration.arguments import (
     seconds,
 )
 from ..connections.channel import Channel
-from ..guard import Guard
+from ..guard import Guard, ScheduledRun
 from ..leases.request import Request
 from ..leases.retry import is_permanent, retry
 from ..leases.turns import Turns
@@ -40,7 +40,7 @@ from .occurrence import Occurrence
 from .occurrence_start import Skipped
 from .planner import Planner
 
-Work = Callable[[Guard], Awaitable[object]]
+Work = Callable[[ScheduledRun], Awaitable[object]]
 
 _log = logging.getLogger("tenure")
 
@@ -71,7 +71,7 @@ class Host(Protocol):
         occurrence: Occurrence,
         holder: str | None,
         timeout: Duration | None,
-        stop_margin: Duration,
+        stop_margin: Duration | None,
     ) -> JobGuard: ...
 
 
@@ -106,7 +106,7 @@ class Schedule:
         self._holder = holder
         self._at_most_once = at_most_once
         self._max_time = limit_seconds(max_time)
-        self._margin = ttl / 5 if stop_margin is None else margin_seconds(stop_margin, ttl)
+        self._margin = margin_seconds(stop_margin, ttl)
         self._attempts = attempts
         self._finish_within = seconds("finish_within", finish_within)
         self._report_messages = report_messages
@@ -205,7 +205,7 @@ class Schedule:
                     run.task.uncancel()
 
     async def _call(self, work: Work, guard: Guard) -> None:
-        started: object = work(guard)
+        started: object = work(cast(ScheduledRun, guard))
         if inspect.isawaitable(started):
             await started
         else:

@@ -11,7 +11,7 @@ Modules:
     calls       one call of the program's work
     coroutines  runs an async work on the program's event loop
     lock        the block of a lock
-    hosts       what gunicorn, uWSGI and Django need
+    hosts       what web servers, Celery and Django need
     spans       OpenTelemetry
 """
 

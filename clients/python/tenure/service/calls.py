@@ -5,6 +5,7 @@ import contextlib
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Iterator
+from typing import Any
 
 from ..configuration.arguments import check_parameters
 from ..scheduling.exits import JobFailure
@@ -12,7 +13,7 @@ from ..sync import Cancelled, Guard, shutdown
 from .coroutines import AsyncCall, Loop
 from .hosts import django_database
 
-Work = Callable[[Guard], object]
+Work = Callable[[Any], object]
 
 
 def check_work(decorator: str, work: object) -> None:
@@ -41,10 +42,11 @@ def call(work: Work, guard: Guard, loop: Loop) -> None:
         if not isinstance(error, SystemExit) or error.code not in (None, 0):
             failure = JobFailure(repr(error))
             failure.__cause__ = error
+    finally:
+        _recycle_connections()
     # `sys.exit(1)` or `gevent.Timeout` would end the task, also as the context of this error.
     if failure is not None:
         raise failure
-    _recycle_connections()
 
 
 @contextlib.contextmanager

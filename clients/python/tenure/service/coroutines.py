@@ -1,16 +1,21 @@
 """Runs an async work on an event loop, while the thread of its leader or job waits for it.
 
-The thread receives the session's `Cancelled`, and passes it on as the cancellation of the task. It
-returns only after the task has ended, so the lease is not released before that.
+A stop cancels the work's task. The thread returns only after that task has ended, and so have the
+threads that it has started with `asyncio.to_thread`. The lease is not released before that.
 """
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable
+import time
+import weakref
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
 
-from ..runtime import native
-from ..sync import Cancelled, Guard, green
-from ..sync.exchange import WAKE_SECONDS
+from ..leases import blocks
+from ..runtime import native, timers
+from ..sync import Guard, green
+from ..sync.work import POLL_SECONDS
 
 
 class Loop:
@@ -28,7 +33,7 @@ class Loop:
         check_without_gevent()
         with self._lock:
             if self._own is None:
-                loop = self._own = native.new_event_loop()
+                loop = self._own = native.Loop()
                 native.Thread("tenure-coroutines", lambda: _run_until_stopped(loop))
             return self._own
 
@@ -54,6 +59,29 @@ def _run_until_stopped(loop: asyncio.AbstractEventLoop) -> None:
                 return runner.get_loop().run_forever()
 
 
+class _Executor(ThreadPoolExecutor):
+    """Counts each call among the `threads` of the grants around its caller."""
+
+    def submit[Result](
+        self, call: Callable[..., Result], /, *args: Any, **options: Any
+    ) -> Future[Result]:
+        future = super().submit(call, *args, **options)
+        for grant in blocks.enclosing_grants():
+            grant.threads.add(future)
+            future.add_done_callback(grant.threads.discard)
+        return future
+
+
+_counting_loops: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
+
+
+def count_threads() -> None:
+    """Makes the threads of the running loop's `asyncio.to_thread` a part of their caller's work."""
+    if (loop := asyncio.get_running_loop()) not in _counting_loops:
+        _counting_loops.add(loop)
+        loop.set_default_executor(_Executor(thread_name_prefix="asyncio"))
+
+
 class AsyncCall:
     """One call of an async work. It runs in a copy of the waiting thread's context."""
 
@@ -61,51 +89,50 @@ class AsyncCall:
         self, loop: asyncio.AbstractEventLoop, work: Awaitable[object], guard: Guard
     ) -> None:
         self._loop, self._work, self._guard = loop, work, guard
+        self._block = blocks.enclosing(guard._inner._grant)[-1]
         self._task: asyncio.Task[None] | None = None
-        self._has_ended = False
+        self._is_cancelled = False
         self._has_returned = False
         self._error: BaseException | None = None
-        self._wakeups: green.Mailbox[None] = green.Mailbox()
+        self._ended: green.Mailbox[object] = green.Mailbox()
 
     def run(self) -> None:
         """Blocks until the work has ended, and raises its exception."""
-        try:
+        inner = self._guard._inner
+        with inner._listening(self._on_change, with_doom=True):
             self._loop.call_soon_threadsafe(self._begin)
-            self._wait()
-        except BaseException:
-            self._cancel_and_wait()
-            if not isinstance(self._error, Exception):
-                raise
+            while self._ended.get(timers.STEP_SECONDS) is None and not self._loop.is_closed():
+                pass
+        while inner._grant.threads:
+            time.sleep(POLL_SECONDS)
+        self._block.task = None
+        if self._is_cancelled and not isinstance(self._error, Exception):
+            self._guard.ensure_held()
         if self._error is not None:
             raise self._error
         if not self._has_returned:
             raise RuntimeError("the event loop has ended before the work: use `async with service`")
 
-    def _wait(self) -> None:
-        # An exception from another thread arrives only between two waits.
-        while not self._has_ended and not self._loop.is_closed():
-            self._wakeups.get(WAKE_SECONDS)
-
-    def _cancel_and_wait(self) -> None:
-        with contextlib.suppress(RuntimeError):  # The loop is closed.
-            self._loop.call_soon_threadsafe(self._cancel)
-        while True:
-            with contextlib.suppress(Cancelled, SystemExit):
-                return self._wait()
-
     def _begin(self) -> None:
+        count_threads()
+        blocks.adopt()
         self._task = self._loop.create_task(self._await_work(), name=self._guard.name)
-        self._task.add_done_callback(self._end)
+        self._task.add_done_callback(self._ended.put)
+        self._block.task = self._task
+        self._on_change()
 
-    def _cancel(self) -> None:
-        if self._task is None:  # The thread was cancelled before it had scheduled `_begin`.
-            self._end()
-        elif self._task.cancel():
-            self._guard._inner._repeat_cancellation(self._task)
+    def _on_change(self) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self._cancel_if_stopped)
 
-    def _end(self, *_: object) -> None:
-        self._has_ended = True
-        self._wakeups.put(None)
+    def _cancel_if_stopped(self) -> None:
+        inner, task = self._guard._inner, self._task
+        if task is None or task.done() or self._is_cancelled:
+            return
+        if inner._loss() or inner._interruption():
+            self._is_cancelled = self._block.saw_loss = True
+            task.cancel()
+            inner._repeat_cancellation(task)
 
     async def _await_work(self) -> None:
         assert self._task is not None, "`_begin` has set it"

@@ -1,21 +1,20 @@
 """Stops the replicas on SIGTERM and at the program's exit. `replica.py` numbers the steps.
 
     SIGTERM ──▶ steps 1 and 2, while the program continues ──▶ SIGTERM again ──▶ the exit
-    the main thread ends ──▶ step 1 ──▶ Python waits for other threads ──▶ steps 2 and 3
+    the main thread ends ──▶ step 1, while Python waits for other threads ──▶ steps 2 and 3
 
 The second SIGTERM is that of `sync/shutdown.py`. Its handler exists only if the program has none.
 """
 
 import atexit
-import contextlib
 import functools
-import importlib
 import os
 import signal
 import threading
 
 from ..runtime import native, system, terminate
-from ..sync import shutdown
+from ..runtime.fork import Process, process
+from ..sync import shutdown, work
 from .lock import postponed_exit, take_postponed_exit
 from .replica import Replica
 
@@ -32,13 +31,36 @@ def register(replica: Replica) -> None:
     terminate.install()
 
 
+def precede_handler() -> None:
+    """Stops the tasks before the server learns of a SIGTERM. uvicorn ends a worker by that signal,
+    without exit hooks."""
+    handler = signal.getsignal(signal.SIGTERM)
+
+    def stop_and_repeat() -> None:
+        _stop_tasks(_started())
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    def on_sigterm(*_: object) -> None:
+        signal.signal(signal.SIGTERM, handler)
+        native.Thread("tenure-stop", stop_and_repeat)
+
+    if threading.current_thread() is threading.main_thread():
+        signal.signal(signal.SIGTERM, on_sigterm)
+
+
 @functools.cache
-def stop_tasks_before_pools() -> None:
-    """A job that finishes during the exit may need a pool of threads or processes. Pools refuse
-    work from their own exit hook on, which runs before `atexit`. The latest hook runs first."""
-    for pools in ("concurrent.futures.thread", "concurrent.futures.process"):
-        importlib.import_module(pools)
-    threading._register_atexit(lambda: _stop_tasks(_started()))  # type: ignore[attr-defined]
+def follow_main_thread(_owner: Process) -> None:
+    """Stops the tasks when the main thread ends. `atexit` runs only after all other threads."""
+
+    def follow() -> None:
+        threading.main_thread().join()
+        _stop_tasks(_started())
+        if is_terminating:  # No other thread may outlive the first SIGTERM.
+            _on_exit()
+            shutdown.end_process_soon()
+
+    if not native.is_green():
+        native.Thread("tenure-exit", follow)
 
 
 def _started() -> list[Replica]:
@@ -68,8 +90,7 @@ def _on_sigterm() -> bool:
     is_terminating = True
     if not any(replica.is_awaited for replica in stopping):  # Otherwise `run` returns.
         postponed_exit.append(None)
-    with contextlib.suppress(RuntimeError):  # The main thread has ended already.
-        threading._register_atexit(_end_other_threads)  # type: ignore[attr-defined]
+    follow_main_thread(process())
     native.Thread("tenure-stop", _repeat_sigterm)
     return True
 
@@ -82,16 +103,11 @@ def _repeat_sigterm() -> None:
             os.kill(os.getpid(), signal.SIGTERM)
 
 
-# The main thread may have ended without the second SIGTERM. No other thread may outlive the first.
-def _end_other_threads() -> None:
-    if is_terminating:
-        _on_exit()
-        shutdown.end_process_soon()
-
-
 def _on_exit() -> None:
     postponed_exit.clear()
     _finish_work()
+    if any(task.is_running for replica in replicas.copy() for task in replica.tasks):
+        work.kill_children()
 
 
 def _after_in_child() -> None:

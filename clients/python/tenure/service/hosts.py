@@ -1,15 +1,16 @@
-"""What gunicorn, uWSGI and Django need from a service. This imports none of them first."""
+"""What gunicorn, uvicorn, uWSGI, Celery and Django need from a service. This imports none first."""
 
-import contextlib
+import functools
 import inspect
+import logging
 import sys
 import traceback
-from collections.abc import Iterator
-from typing import Any, Protocol
-
-from ..runtime import native
+from collections.abc import Callable
+from typing import Any, Protocol, Self
 
 _SERVERS = ("gunicorn", "uvicorn", "uwsgi")
+
+_log = logging.getLogger("tenure")
 
 
 class Worker(Protocol):
@@ -17,37 +18,52 @@ class Worker(Protocol):
 
     alive: bool
     max_requests: int
+    cfg: Any
 
 
-class Recycling:
-    """Keeps gunicorn from replacing a worker for `--max-requests` while it runs a job."""
+class RequestLimit(int):
+    """gunicorn's `--max-requests`, which a worker does not reach while it runs a job. It is a live
+    number, because uvicorn's worker keeps its own reference."""
 
-    def __init__(self, worker: Worker) -> None:
-        self._worker = worker
-        self._limit = worker.max_requests
-        self._jobs = 0
-        self._lock = native.RLock()
+    def __init__(self, _limit: int) -> None:
+        #: The guards of the running jobs.
+        self.jobs: set[object] = set()
 
-    @contextlib.contextmanager
-    def postponed(self) -> Iterator[None]:
-        """Surrounds a job."""
-        self._count(1)
-        try:
-            yield
-        finally:
-            self._count(-1)
+    def __le__(self, requests: int) -> bool:
+        return not self.jobs and super().__le__(requests)
 
-    def _count(self, change: int) -> None:
-        with self._lock:
-            self._jobs += change
-            self._worker.max_requests = sys.maxsize if self._jobs else self._limit
+    def __add__(self, _jitter: int) -> Self:
+        return self  # gunicorn has added its own.
+
+
+def limit_requests(worker: Worker) -> RequestLimit:
+    """Replaces the worker's limit."""
+    limit = worker.max_requests = RequestLimit(worker.max_requests)
+    if hasattr(uvicorn := getattr(worker, "config", None), "limit_max_requests"):
+        uvicorn.limit_max_requests = limit  # type: ignore[union-attr]
+    return limit
+
+
+def call_at_exit(worker: Worker | None, stop: Callable[[], None]) -> None:
+    """Uses the server's hook, if it has one. In `atexit`, a job could no longer use a thread pool."""
+
+    def stop_and_call(hook: Callable[..., object], *args: object) -> None:
+        stop()
+        hook(*args)
+
+    if worker is not None:
+        hook = worker.cfg.worker_exit
+        worker.cfg.set("worker_exit", lambda server, ended: stop_and_call(hook, server, ended))
+    elif uwsgi := _uwsgi():
+        uwsgi.atexit = functools.partial(stop_and_call, getattr(uwsgi, "atexit", lambda: None))
+    elif celery := sys.modules.get("celery.signals"):
+        celery.worker_shutdown.connect(lambda **_: stop(), weak=False)
 
 
 def check_host() -> None:
-    """Raises RuntimeError in a server's process that must not run leaders and jobs."""
-    # gunicorn's master reaps all children, so a job's failed subprocess could seem to succeed.
-    frames = traceback.walk_stack(inspect.currentframe())
-    modules = [str(frame.f_globals.get("__name__")) for frame, _ in frames]
+    """Raises in a process that forks workers. They would share the work's connections, and
+    gunicorn's master reaps all children, so a job's failed subprocess could seem to succeed."""
+    modules = _calling_modules()
     is_in_worker = any(name.startswith("gunicorn.workers.") for name in modules)
     if not is_in_worker and any(name.startswith("gunicorn.") for name in modules):
         raise RuntimeError(
@@ -60,6 +76,18 @@ def check_host() -> None:
             "the service was not started, because uWSGI forks its workers from this process: "
             "add --lazy-apps"
         )
+    billiard = sys.modules.get("billiard.process")
+    if billiard and any("ForkPoolWorker" in child.name for child in billiard.active_children()):
+        _log.error(
+            "the service was not started, because Celery forks its workers from this process: "
+            "call service.run() in a process of its own"
+        )
+        raise SystemExit(1)  # After an Exception, Celery would continue without the jobs.
+
+
+def is_importing() -> bool:
+    """Whether a server is loading the program, which therefore has nothing on its event loop."""
+    return "importlib" in _calling_modules()
 
 
 def is_web_server() -> bool:
@@ -71,6 +99,11 @@ def django_database() -> Any:
     """The module `django.db`, or None if the program does not use it."""
     conf = sys.modules.get("django.conf")
     return sys.modules.get("django.db") if conf and conf.settings.configured else None
+
+
+def _calling_modules() -> list[str]:
+    frames = traceback.walk_stack(inspect.currentframe())
+    return [str(frame.f_globals.get("__name__")) for frame, _ in frames]
 
 
 # uWSGI creates this module before it loads the program.

@@ -1,20 +1,24 @@
 """The block of one lock, for `with` and `async with`."""
 
-import asyncio
 import contextlib
+import inspect
 import logging
 import threading
 from collections.abc import Callable
 from types import TracebackType
 
+from ..belief import Lost
 from ..leases import blocks
 from ..outcome import Busy, NestedHold, Refused, TenureError, Unavailable, not_acquired
 from ..runtime import native, terminate
 from ..sync import Guard, Session, awaiting
+from .coroutines import count_threads
 from .spans import span
 
 #: The shortest time between two warnings about refused locks, in seconds.
 WARNING_SECONDS = 60.0
+#: A longer hold is logged, unless the lock has a `max_time`.
+LONG_HOLD_SECONDS = 60.0
 
 #: Has one item while a SIGTERM waits for the open locks, and the main thread has not got its exit.
 postponed_exit: list[None] = []
@@ -46,14 +50,27 @@ class Locks:
 class Lock:
     """Created by `service.lock`. It serves one `with` or `async with` block."""
 
-    def __init__(self, locks: Callable[[], Locks], name: str, ttl: float, timeout: float) -> None:
+    def __init__(
+        self,
+        locks: Callable[[], Locks],
+        name: str,
+        ttl: float,
+        timeout: float,
+        max_time: float | None,
+    ) -> None:
         #: The name of the lease.
         self.name = name
         self._find_locks, self._ttl, self._timeout = locks, ttl, timeout
+        self._max_time = max_time
         self._is_used = False
+        frame = inspect.currentframe()
+        caller = frame and frame.f_back and frame.f_back.f_back
+        #: The file and line that have called `service.lock`.
+        self._place = (caller.f_code.co_filename, caller.f_lineno) if caller else ("", 0)
+        del frame  # Otherwise this cycle would keep the caller's frame.
 
     def __enter__(self) -> Guard:
-        if asyncio._get_running_loop() is not None:
+        if native.running_loop() is not None:
             raise RuntimeError("this lock would block the event loop: write `async with`")
         locks, guard = self._begin(), None
         try:
@@ -74,7 +91,7 @@ class Lock:
         try:
             self._guard.__exit__(kind, error, trace)
         finally:
-            self._locks.open.discard(self)
+            self._close()
 
     async def __aenter__(self) -> Guard:
         locks, guard = self._begin(), None
@@ -82,7 +99,8 @@ class Lock:
             with span("tenure.lock.wait", self.name):
                 self._check_open()
                 guard = await locks.hold_async(self.name, self._ttl, self._timeout)
-            awaiting.enter(self._open(guard))
+            count_threads()
+            self._block = awaiting.AsyncBlock(self._open(guard))
             return guard
         except BaseException as error:
             self._fail(error, guard)
@@ -95,9 +113,9 @@ class Lock:
         trace: TracebackType | None,
     ) -> None:
         try:
-            await awaiting.leave(self._guard, error)
+            await self._block.leave(error)
         finally:
-            self._locks.open.discard(self)
+            self._close()
 
     def _begin(self) -> Locks:
         # Two threads that shared this object could release each other's grants after a loss.
@@ -110,16 +128,35 @@ class Lock:
     # In this order, a stop either waits for the block, or prevents it.
     def _open(self, guard: Guard) -> Guard:
         self._guard = guard
+        guard._inner._grant.on_tick = self._check_age
         self._locks.open.add(self)
         self._check_open()
         return guard
+
+    def _close(self) -> None:
+        self._guard._inner._grant.on_tick = None
+        self._locks.open.discard(self)
+
+    # A generator that its caller abandons never leaves its block.
+    def _check_age(self) -> None:
+        grant, limit = self._guard._inner._grant, self._max_time or LONG_HOLD_SECONDS
+        if self._guard.held_for() < limit:
+            return
+        grant.on_tick = None
+        hold = "its block at {}:{} has run for {:g} s".format(*self._place, limit)
+        if self._max_time is None:
+            _log.warning(
+                "the lock %r is still held: %s. If it hangs, pass max_time", self.name, hold
+            )
+        else:
+            grant.doom(Lost(grant.belief.token, "timed_out", hold))
 
     def _check_open(self) -> None:
         # Work that already runs under a lease may need a further lock in order to finish.
         if not self._locks.is_closed or blocks.enclosing_grants():
             return
         # An exit would cancel the blocks of the other tasks on this thread's loop.
-        is_alone = asyncio._get_running_loop() is None or self._locks.open <= {self}
+        is_alone = native.running_loop() is None or self._locks.open <= {self}
         is_main = threading.current_thread() is threading.main_thread()
         if is_main and is_alone and take_postponed_exit():
             raise SystemExit(terminate.EXIT_CODE)

@@ -10,6 +10,7 @@ which would not work across gevent's hub, native threads and signal handlers.
 
 import asyncio
 import time
+from dataclasses import replace
 
 from ..elections.terms import CLOSE_SECONDS
 from ..leadership import Health
@@ -17,9 +18,9 @@ from ..outcome import OtherCluster
 from ..runtime import native
 from ..sync import Session, green
 from .coroutines import Loop
-from .hosts import Recycling, Worker
+from .hosts import Worker, call_at_exit, limit_requests
 from .lock import Locks
-from .tasks import Context, Leader, NewTask, Task
+from .tasks import Context, NewTask, Task
 
 #: The default time that a job gets to finish at a shutdown, and the time of the open locks.
 FINISH_SECONDS = 20.0
@@ -56,8 +57,9 @@ class Replica:
 
     def start(self, worker: Worker | None, loop: asyncio.AbstractEventLoop | None) -> None:
         """Call this before `add`. The work ends when gunicorn tells `worker` to stop."""
-        recycling = None if worker is None else Recycling(worker)
-        self._context = Context(self.session, Loop(loop), recycling)
+        limit = None if worker is None else limit_requests(worker)
+        self._context = Context(self.session, Loop(loop), limit)
+        call_at_exit(worker, self.stop_tasks)
         if worker is not None:
             green.start_daemon("tenure", lambda: self._follow(worker))
 
@@ -70,16 +72,19 @@ class Replica:
 
     def health(self) -> Health:
         """Sends no request."""
-        links = self.session._inner._channel.links
-        problems = [problem for task in self.tasks if (problem := task.problem())]
-        if isinstance(rejection := links.rejection(), OtherCluster):
-            problems.append(str(rejection))
-        leaders = [task for task in self.tasks if isinstance(task, Leader)]
-        is_leading = any(guard.is_held() for task in leaders for guard in task.guards.copy())
-        if problems:
-            return Health(False, is_leading, problems[0], links.is_connected)
-        state = "leading" if is_leading else "not leading" if self.is_started else "not started"
-        return Health(True, is_leading, state, links.is_connected)
+        health = self.session.health()
+        for task in self.tasks:
+            if task.failure is not None:
+                return replace(
+                    health, healthy=False, reason=f"{task.name!r} has ended: {task.failure}"
+                )
+        if isinstance(rejection := self.session._inner._channel.links.rejection(), OtherCluster):
+            return replace(health, healthy=False, reason=str(rejection))
+        return (
+            replace(health, reason="not started")
+            if health.healthy and not self.is_started
+            else health
+        )
 
     def begin_stop(self) -> float:
         """Begins step 1, and returns the seconds since its beginning. Does not block."""

@@ -18,12 +18,14 @@ from ..configuration.arguments import (
     check_schedule,
     limit_seconds,
     margin_seconds,
+    pool_size,
     retry_fields,
     seconds,
 )
 from ..configuration.mistakes import warn_once
 from ..configuration.settings import Endpoints
 from ..elections.shards import Options
+from ..elections.terms import RESTART_SECONDS
 from ..leadership import Health
 from ..leases import blocks
 from ..leases.threads import in_thread
@@ -38,7 +40,7 @@ from .replica import FINISH_SECONDS, WATCH_SECONDS, Replica
 from .tasks import Job, Leader, NewTask, Shards, Task
 
 ATTEMPTS = 4
-RESTART_SECONDS = 5.0
+THREADS = 16
 
 #: For `tenure.testing`: the service that has last declared a job, by the job's name.
 job_owners: weakref.WeakValueDictionary[str, Service] = weakref.WeakValueDictionary()
@@ -52,7 +54,7 @@ class Service:
         service = tenure.Service("billing")
 
     `name` is the first part of all its leases' names. The environment configures the service, as
-    it does `tenure.connect`, whose arguments the others are. Durations are seconds or timedeltas.
+    it does `tenure.sync.connect`, whose arguments the others are. Durations are seconds or timedeltas.
 
     Locks work at once. Leaders and jobs run only after `start`, in `run`, or in a `with` or
     `async with` block of the service. All of these work while the cluster is down.
@@ -67,6 +69,7 @@ class Service:
         token: str | None = None,
         namespace: str | None = None,
         holder: str | None = None,
+        exit_if_stuck: bool = True,
     ) -> None:
         if name is not None and not (isinstance(name, str) and naming.is_plain(name)):
             raise ValueError(
@@ -75,15 +78,19 @@ class Service:
             )
         self.name = name
         self._prefix = () if name is None else (name,)
-        self._open = functools.partial(sync.open, namespace=namespace, holder=holder)
+        self._open = functools.partial(
+            sync.open, namespace=namespace, holder=holder, exit_if_stuck=exit_if_stuck
+        )
         self._endpoints = () if endpoints is None else (endpoints,)
         self._tls, self._token = tls, token
         #: The leaders and jobs, by the names of their leases.
         self._tasks: dict[str, tuple[Work, NewTask]] = {}
+        #: The names of the pools among them.
+        self._pools: set[str] = set()
         #: A forked child keeps its parent's replica, but never uses it.
         self._replicas: dict[Process, Replica] = {}
 
-    def leader[Function: Work](
+    def leader[Function: Callable[[sync.Guard], object]](
         self,
         name: str,
         *,
@@ -95,7 +102,7 @@ class Service:
     ) -> Callable[[Function], Function]:
         """Decorates a function of the guard, which may be async. One replica calls it again and
         again, with a pause of `every` between two calls. Without `every`, the function must run
-        until it is cancelled.
+        until it is cancelled; a blocking one learns of that from its guard.
 
         After an exception, the replica steps down, and campaigns again `restart_after` later. If no
         extend succeeds, the call is cancelled `stop_margin` before the lease is lost: by default a
@@ -106,12 +113,12 @@ class Service:
             every=None if every is None else seconds("every", every),
             ttl=ttl,
             value=value,
-            stop_margin=ttl / 5 if stop_margin is None else margin_seconds(stop_margin, ttl),
+            stop_margin=margin_seconds(stop_margin, ttl),
             restart_after=seconds("restart_after", restart_after),
         )
         return self._decorator("leader", name, new_leader)
 
-    def job[Function: Work](
+    def job[Function: Callable[[sync.ScheduledRun], object]](
         self,
         name: str,
         *,
@@ -149,27 +156,32 @@ class Service:
             report_messages=report_messages,
             at_most_once=at_most_once,
             ttl=ttl,
-            stop_margin=None if stop_margin is None else margin_seconds(stop_margin, ttl),
+            stop_margin=margin_seconds(stop_margin, ttl),
         )
         return self._decorator("job", name, new_job)
 
-    def shards[Function: Work](
+    def shards[Function: Callable[[sync.Shard], object]](
         self,
         name: str,
         *,
         count: int,
         every: Duration | None = None,
+        threads: int = THREADS,
         ttl: Duration = TTL_SECONDS,
         stop_margin: Duration | None = None,
         restart_after: Duration = RESTART_SECONDS,
     ) -> Callable[[Function], Function]:
         """Decorates a function of the guard, which may be async. The replicas share `count` shards
         evenly, and each calls the function for its own, as a leader does. The guard has `slot`.
+        With `every`, at most `threads` calls run at once.
 
         After an exception, the shard stays with its replica, which calls the function again
         `restart_after` later. If the shard moves, a call with `every` first gets 3 s to finish."""
         options = Options.of(count, ttl, stop_margin, restart_after, every)
-        new_shards = functools.partial(Shards, ttl=seconds("ttl", ttl), options=options)
+        threads = pool_size(threads, "threads")
+        new_shards = functools.partial(
+            Shards, ttl=seconds("ttl", ttl), options=options, threads=threads
+        )
         return self._decorator("shards", name, new_shards)
 
     def lock(
@@ -179,14 +191,24 @@ class Service:
         *parts: naming.Part,
         timeout: Duration,
         ttl: Duration = TTL_SECONDS,
+        max_time: Duration | None = None,
     ) -> Lock:
         """A lock for `with` or `async with`. Its parts may be any text: see `tenure.lease_name`.
 
         The block starts once the lease is held. After a wait of `timeout`, it raises Busy instead,
         or another NotAcquired if the cluster did not grant the lock. The session extends the lease
-        until the block ends. A loss does not interrupt the block, whose end raises LeaseLost."""
+        until the block ends, or has run for `max_time`.
+
+        Before a loss, an async block is cancelled, and a blocking one's `guard.ensure_held()` raises.
+        The block then ends with LeaseLost."""
         name = naming.lease_name(*self._prefix, part, *parts)
-        return Lock(self._locks, name, seconds("ttl", ttl), seconds("timeout", timeout))
+        pool, _, last = name.rpartition("/")
+        if pool in self._pools and last.isdecimal():
+            raise ValueError(
+                f"the lock {name!r} has the name of a shard of {pool!r}: begin it with another part"
+            )
+        limits = seconds("ttl", ttl), seconds("timeout", timeout), limit_seconds(max_time)
+        return Lock(self._locks, name, *limits)
 
     @property
     def session(self) -> sync.Session:
@@ -199,12 +221,15 @@ class Service:
         """Starts the leaders and jobs in threads, and returns. They stop when the main thread ends.
 
         Under gunicorn, call this in the hook `post_worker_init`, and pass its worker."""
-        if asyncio._get_running_loop() is not None:
+        is_in_loop = native.running_loop() is not None
+        if is_in_loop and not hosts.is_importing():
             raise RuntimeError(
                 "the service was not started, because an event loop runs here: write "
                 "`async with service`, for example in the application's lifespan"
             )
         self._start(worker, None)
+        if is_in_loop and not _local():
+            ending.precede_handler()
 
     def run(self) -> None:
         """Starts the service, and blocks until SIGTERM or `stop`. If a leader or a job ends with a
@@ -227,14 +252,14 @@ class Service:
         only begins the stop."""
         if (replica := self._replicas.get(process())) is None:
             return
-        if blocks.enclosing_grants() or asyncio._get_running_loop() or signals.is_in_handler():
+        if blocks.enclosing_grants() or native.running_loop() or signals.is_in_handler():
             native.Thread("tenure-stop", lambda: self._stop(replica))
         else:
             self._stop(replica)
 
     def health(self) -> Health:
         """For a liveness probe. It is unhealthy only if a restart would help: after a permanent
-        error, or if work outlives its lease by a ttl. Sends no request, and does not block."""
+        error, or while work does not stop. Sends no request, and does not block."""
         self._warn_if_idle()
         replica = self._replicas.get(process())
         return Health(True, False, "not started") if replica is None else replica.health()
@@ -276,6 +301,8 @@ class Service:
             self._tasks[lease] = (work, functools.partial(new_task, lease, work))
             if kind == "job":
                 job_owners[lease] = self
+            elif kind == "shards":
+                self._pools.add(lease)
             if replica is not None:
                 replica.add(self._tasks[lease][1])
             return work
@@ -293,7 +320,7 @@ class Service:
             state = "is stopping" if replica.is_stopping else "runs already"
             raise RuntimeError(f"the service {state} in this process: start it only once")
         ending.register(replica)
-        ending.stop_tasks_before_pools()
+        ending.follow_main_thread(process())
         replica.start(worker, loop)
         for _, new_task in list(self._tasks.values()):
             replica.add(new_task)

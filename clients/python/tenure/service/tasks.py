@@ -1,27 +1,22 @@
 """The threads of leaders, jobs and shards. Each makes one call of `lead`, `schedule` or `shards`."""
 
-import contextlib
+import functools
 import logging
-import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ..elections.shards import FAILURE_PREFIX, Options, type_of
-from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN
-from ..outcome import TenureError
-from ..runtime import native
-from ..sync import Cancelled, Guard, Session, green, shards, shutdown
+from ..elections.shards import Options
+from ..elections.terms import CLOSE_SECONDS, RESTART_SECONDS_MIN, SLOW_CALL_SECONDS
+from ..leases import blocks
+from ..sync import Guard, Session, green, shards, shutdown
 from .calls import Work, call, closing_connections
 from .coroutines import Loop
-from .hosts import Recycling
+from .hosts import RequestLimit
 from .spans import span
 
 _log = logging.getLogger("tenure")
-
-#: A leader's call with `every` is reported after this many seconds, or after `every` if that is longer.
-SLOW_CALL_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
@@ -31,7 +26,7 @@ class Context:
     session: Session
     loop: Loop
     #: None outside gunicorn.
-    recycling: Recycling | None
+    request_limit: RequestLimit | None
 
 
 class Task:
@@ -44,8 +39,6 @@ class Task:
         self.is_running = False
         #: The error that has ended the task for good.
         self.failure: BaseException | None = None
-        #: The guards under which its work runs now. Only shards have several.
-        self.guards: set[Guard] = set()
         self._work, self._context = work, context
         self._channel = context.session._inner._channel
         self._is_stopping = False
@@ -60,29 +53,8 @@ class Task:
         del waited
         self._is_stopping = True
 
-    def problem(self) -> str | None:
-        """Why the program needs a restart, if it does."""
-        if self.failure is not None:
-            return f"{self.name!r} has ended: {self.failure}"
-        for guard in self.guards.copy():
-            grant = guard._inner._grant
-            if not grant.is_given_up and (overrun := grant.overrun()) >= guard.ttl:
-                return f"the work of {guard.name!r} still runs {overrun:.1f} s after its lease was lost"
-        return None
-
     def _serve(self) -> None:
         raise NotImplementedError
-
-    def _work_under(self, guard: Guard) -> None:
-        raise NotImplementedError
-
-    def _begin_work(self, guard: Guard) -> None:
-        try:
-            self.guards.add(guard)
-            with closing_connections():
-                self._work_under(guard)
-        finally:
-            self.guards.discard(guard)
 
     def _run(self) -> None:
         try:
@@ -117,90 +89,47 @@ class Leader(Task):
         super().__init__(name, work, context, 0 if every is None else CLOSE_SECONDS)
         self._every, self._stop_margin, self._restart_after = every, stop_margin, restart_after
         self._election = context.session.election(name, ttl=ttl, value=value)
-        self._value = value
-        #: The values that `_publish` may replace. Any other is the program's own.
-        self._published = {""}
-        #: When the running call began, on `native.monotonic()`.
-        self._call_began: float | None = None
+        self._is_in_call = False
 
     def stop(self, waited: float) -> None:
         super().stop(waited)
-        if self._call_began is None or waited >= self.finish_within:
+        if not self._is_in_call or waited >= self.finish_within:
             self._election.stop()
 
     def _serve(self) -> None:
         while True:
             self._election.lead(
-                self._begin_work, stop_margin=self._stop_margin, restart_after=self._restart_after
+                self._lead, stop_margin=self._stop_margin, restart_after=self._restart_after
             )
             is_closed = self._channel.is_closing or self._channel.is_inherited()
             if self._is_stopping or is_closed or shutdown.is_stopping():
                 return
             time.sleep(RESTART_SECONDS_MIN)  # The work has released or transferred its lease.
 
-    def _work_under(self, guard: Guard) -> None:
-        has_ended = threading.Event()
-        if self._every is not None:
-            name, limit = f"tenure {self.name} calls", max(self._every, SLOW_CALL_SECONDS)
-            green.start_daemon(name, lambda: self._report_slow_calls(guard, limit, has_ended))
-        try:
-            self._call_repeatedly(guard)
-        except Exception as error:
-            has_ended.set()
-            if not self._is_stopping and guard.ending is None:
-                # The error must reach the log, also if the lease is lost meanwhile.
-                with contextlib.suppress(TenureError, Cancelled):
-                    self._publish(guard, FAILURE_PREFIX + type_of(error))
-            raise
-        finally:
-            has_ended.set()
-
-    def _publish(self, guard: Guard, value: str) -> None:
-        """Sets a value for the dashboard, unless the program uses the value itself."""
-        if not self._value and guard._inner._last_value in self._published:
-            self._published.add(value)
-            guard.set_value(value)
-
-    def _call_repeatedly(self, guard: Guard) -> None:
+    @closing_connections()
+    def _lead(self, guard: Guard) -> None:
         self._call_once(guard)
-        while not self._is_stopping and guard.is_held() and guard.ending is None:
+        while not self._is_stopping and guard.is_held():
             if self._every is None:
                 raise RuntimeError(
                     f"the leader {self.name!r} has returned: let it run until it is cancelled, "
                     "or pass every=SECONDS to have it called again"
                 )
-            if guard.wait_ending(self._every) is None:
-                self._call_once(guard)
+            guard.sleep(self._every)
+            self._call_once(guard)
 
     def _call_once(self, guard: Guard) -> None:
+        grant = guard._inner._grant
         try:
             # In this order, `stop` either sees the call, or prevents it.
-            self._call_began = native.monotonic()
+            self._is_in_call = True
+            if self._every is not None:
+                grant.slow_at = self._channel.after(max(self._every, SLOW_CALL_SECONDS))
             if not self._is_stopping:
                 call(self._work, guard, self._context.loop)
         finally:
-            self._call_began = None
-
-    # The lease is extended while a call hangs, so the leader would look healthy.
-    def _report_slow_calls(self, guard: Guard, limit: float, has_ended: threading.Event) -> None:
-        problem = f"one call has run for over {limit:g} s"
-        was_slow = False
-        # None after a failed call, which may still have set the value.
-        shown: str | None = ""
-        # A cancellation can prevent the event.
-        while not has_ended.wait(SLOW_CALL_SECONDS / 10) and guard.is_held():
-            began = self._call_began
-            is_slow = began is not None and native.monotonic() - began > limit
-            if is_slow and not was_slow:
-                _log.warning("leader %r: %s; give its blocking calls a timeout", self.name, problem)
-            value = FAILURE_PREFIX + problem if is_slow else ""
-            if value != shown:
-                try:
-                    self._publish(guard, value)
-                    shown = value
-                except TenureError:
-                    shown = None
-            was_slow = is_slow
+            self._is_in_call, grant.slow_at = False, None
+            blocks.clean_up(blocks.enclosing(grant)[-1])
 
 
 class Job(Task):
@@ -211,36 +140,40 @@ class Job(Task):
         self._options = options
 
     def _serve(self) -> None:
-        self._context.session.schedule(self.name, self._begin_work, **self._options)
+        self._context.session.schedule(self.name, self._run_job, **self._options)
 
-    def _work_under(self, guard: Guard) -> None:
-        recycling = self._context.recycling
-        with (
-            recycling.postponed() if recycling else contextlib.nullcontext(),
-            span("tenure.job", self.name) as run,
-        ):
-            if run is not None:
-                run.set_attribute("tenure.occurrence", guard.occurrence)
-            call(self._work, guard, self._context.loop)
+    @closing_connections()
+    def _run_job(self, guard: Guard) -> None:
+        limit = self._context.request_limit
+        jobs = set() if limit is None else limit.jobs
+        try:
+            jobs.add(guard)
+            with span("tenure.job", self.name) as run:
+                if run is not None:
+                    run.set_attribute("tenure.occurrence", guard.occurrence)
+                call(self._work, guard, self._context.loop)
+        finally:
+            jobs.discard(guard)
 
 
 class Shards(Task):
-    """A worker of a pool. Each call of the work has a thread of its own."""
+    """A worker of a pool."""
 
     def __init__(
-        self, name: str, work: Work, context: Context, *, ttl: float, options: Options
+        self, name: str, work: Work, context: Context, *, ttl: float, options: Options, threads: int
     ) -> None:
         super().__init__(name, work, context, 0 if options.every is None else CLOSE_SECONDS)
         session = context.session
         request = session._inner._request(None, name, ttl, None)
+        one_call = functools.partial(call, work, loop=context.loop)
         self._shards = shards.Shards(
             session._runner,
             session._wrap_guard,
             request,
             None,
             options,
-            self._begin_work,
-            self.finish_within,
+            closing_connections()(one_call) if options.every is None else one_call,
+            0 if options.every is None else threads,
         )
 
     def stop(self, waited: float) -> None:
@@ -249,9 +182,6 @@ class Shards(Task):
 
     def _serve(self) -> None:
         self._shards.run()
-
-    def _work_under(self, guard: Guard) -> None:
-        call(self._work, guard, self._context.loop)
 
 
 #: Creates a task for one start of the service.

@@ -20,15 +20,25 @@ Modules:
     awaiting               a lock of this API for a coroutine on another loop
     runner                 the background thread and its event loop
     deadline               ends a call at its deadline if that thread is stuck
-    interrupt              raises an exception in a thread, to cancel its work
+    work                   one call of a work, and what happens if it does not stop
     shutdown               releases leases on SIGTERM and at exit
 """
 
 from .election import Election
-from .guard import Guard, Guards
-from .interrupt import Cancelled
+from .guard import Guard, Guards, ScheduledRun, Shard
 from .session import Session, connect
 from .session import open as open
 from .watch import Watcher
+from .work import Cancelled
 
-__all__ = ["Cancelled", "Election", "Guard", "Guards", "Session", "Watcher", "connect"]
+__all__ = [
+    "Cancelled",
+    "Election",
+    "Guard",
+    "Guards",
+    "ScheduledRun",
+    "Session",
+    "Shard",
+    "Watcher",
+    "connect",
+]

@@ -6,6 +6,7 @@ those of `Runner.call` and of a guard's `with` block, but the caller awaits them
 
 import asyncio
 import contextlib
+import threading
 from collections.abc import Awaitable, Callable
 
 from .. import guard
@@ -13,11 +14,12 @@ from ..connections.call import DEADLINE_SECONDS
 from ..connections.failover import CLOSED
 from ..outcome import Unavailable, Unknown
 from ..runtime import timers
-from . import green
+from ..runtime.cancel import CancelScope
 from .deadline import Deadline, wait_limit
 from .guard import Guard
 from .runner import Call, Runner
 from .session import Session
+from .work import POLL_SECONDS
 
 
 async def hold(session: Session, name: str, ttl: float, timeout: float) -> Guard:
@@ -33,23 +35,56 @@ async def hold(session: Session, name: str, ttl: float, timeout: float) -> Guard
     return session._wrap_guard(held)
 
 
-def enter(held: Guard) -> None:
-    """Begins the guard's block."""
-    held._runner.blocks[held._inner._open_block(held._inner._new_block())] = green.caller()
+class AsyncBlock:
+    """The `async with` block of a guard. A stop or a loss cancels it."""
+
+    def __init__(self, held: Guard) -> None:
+        inner = held._inner
+        self._held, self._scope = held, CancelScope(inner._repeat_cancellation)
+        self._block = inner._open_block(inner._new_block())
+        held._runner.blocks[self._block] = threading.current_thread()
+        self._listeners = contextlib.ExitStack()
+        self._listeners.enter_context(inner._listening(self._on_change, with_doom=True))
+
+    async def leave(self, error: BaseException | None) -> None:
+        """The block has raised `error`, if any. The release survives a cancellation."""
+        held, block, inner = self._held, self._block, self._held._inner
+        self._listeners.close()
+        if self._scope.__exit__(None if error is None else type(error)):
+            error = None
+        block.saw_loss |= self._scope.is_cancelled
+        cancellation = await _await_threads(inner)
+        stop = inner._close_block(block)
+        try:
+            loss = await _call(held._runner, lambda: inner._finish(block, error), DEADLINE_SECONDS)
+        except Unavailable, Unknown:  # As after any failed release, the grant ends at its ttl.
+            loss = inner._loss()
+        finally:
+            held._runner.leave(block)
+        if cancellation is not None:
+            raise cancellation
+        if loss := loss or stop or (inner._error() if self._scope.is_cancelled else None):
+            loss.raise_or_note(error)
+
+    def _on_change(self) -> None:
+        if self._held._inner._loss() or self._held._inner._interruption():
+            with contextlib.suppress(RuntimeError):  # The program's loop is closed.
+                self._scope.task.get_loop().call_soon_threadsafe(self._cancel)
+
+    def _cancel(self) -> None:
+        if not self._scope.is_ending():  # A second cancellation would cut a cleanup short.
+            self._scope.cancel()
 
 
-async def leave(held: Guard, error: BaseException | None) -> None:
-    """Ends the block, which has raised `error`, if any. The release survives a cancellation."""
-    inner = held._inner
-    block = inner._close_block(inner._current_block())
-    try:
-        loss = await _call(held._runner, lambda: inner._finish(block, error), DEADLINE_SECONDS)
-    except Unavailable, Unknown:  # As after any failed release, the grant ends at its ttl.
-        loss = inner._loss()
-    finally:
-        held._runner.leave(block)
-    if loss is not None:
-        loss.raise_or_note(error)
+# Returns the cancellation that the wait has postponed, if any.
+async def _await_threads(held: guard.Guard) -> asyncio.CancelledError | None:
+    cancellation = None
+    while held._grant.threads:
+        try:
+            await timers.sleep(POLL_SECONDS)
+        except asyncio.CancelledError as error:
+            cancellation = error
+    return cancellation
 
 
 # A call without `discard` is a release.
@@ -59,7 +94,7 @@ async def _call[Result](
     limit: float,
     discard: Callable[[Result], None] | None = None,
 ) -> Result:
-    thread, caller = runner._start(), green.caller()
+    thread, caller = runner._start(), threading.current_thread()
     loop = asyncio.get_running_loop()
     wakeup = loop.create_future()
 
@@ -75,7 +110,7 @@ async def _call[Result](
             if not thread.is_alive():
                 raise Unavailable(CLOSED)
             if deadline.is_missed():
-                raise deadline.error(thread, may_take_effect=True)
+                raise deadline.error(may_take_effect=True)
             wakeup = loop.create_future()
             pause = min(deadline.until_check(), timers.STEP_SECONDS)
             cancel_timer = timers.call_later(pause, timers.wake, wakeup)

@@ -5,7 +5,6 @@ caller only *probes* the loop with a callback. It gives up if that callback does
 """
 
 import math
-import sys
 from collections.abc import Callable
 from datetime import timedelta
 
@@ -55,17 +54,13 @@ class Deadline:
             self._soon(self._checks.clear)
         return len(self._checks) > CHECKS
 
-    def error(self, thread: native.Thread, may_take_effect: bool) -> TenureError:
+    def error(self, may_take_effect: bool) -> TenureError:
         """The exception for a missed deadline."""
-        frame = sys._current_frames().get(thread.ident or 0)
-        place = ""
-        if frame is not None:
-            place = f" in {frame.f_code.co_name} ({frame.f_code.co_filename}:{frame.f_lineno})"
         error = Unknown(1, None) if may_take_effect else Unavailable()
         outcome = "The call may still take effect" if may_take_effect else "Nothing was done"
         error.args = (
             f"no result after {native.monotonic() - self._began:.1f} s, because the session's "
-            f"thread is stuck{place}. {outcome}. Look for a log handler that blocks, or for a lock "
+            f"thread is stuck. {outcome}. Look for a log handler that blocks, or for a lock "
             "that another thread held when this process was forked",
         )
         return error

@@ -4,13 +4,14 @@ import asyncio
 import contextlib
 import functools
 import math
+import sys
 from collections.abc import Awaitable, Callable, Iterator
 
 from .. import election, guard
 from ..configuration.arguments import Duration, check_parameters
 from ..configuration.namespace import DynamicNamespace
 from ..connections.call import DEADLINE_SECONDS
-from ..elections.terms import Leadership, log_cancelled
+from ..elections.terms import RESTART_SECONDS, Leadership, log_cancelled
 from ..leadership import Health
 from ..observe import Leader
 from ..outcome import Unavailable
@@ -18,7 +19,6 @@ from ..runtime import signals
 from . import shutdown
 from .deadline import wait_limit
 from .guard import Guard, check_function, check_result
-from .interrupt import Interruption
 from .runner import Runner, reject_event_loop
 
 
@@ -75,15 +75,14 @@ class Election:
         self,
         work: Callable[[Guard], Result],
         *,
-        stop_margin: Duration = 0,
-        restart_after: Duration | None = None,
+        stop_margin: Duration | None = None,
+        restart_after: Duration | None = RESTART_SECONDS,
     ) -> Result | None:
-        """Campaigns, and calls `work(guard)` in this thread in each term. After a loss or a revoke,
-        it raises Cancelled inside the work, as `guard.run` does, and then campaigns again.
+        """Campaigns, and calls `work(guard)` in this thread in each term. The work must ask its guard
+        whether to stop, as under `guard.run`. If it outlives its lease, the process ends.
 
-        Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and returns its result or raises its exception. With `restart_after`, it logs that
-        exception instead, pauses that long, and campaigns again."""
+        Returns None after `stop` or the session's close, or the result of a work that returns by
+        itself. After an exception, it logs that, and campaigns again `restart_after` later."""
         reject_event_loop()
         check_function("lead", work)
         check_parameters("lead", work)
@@ -117,35 +116,21 @@ class Election:
     def _serve_term[Result](
         self, runner: Runner, leadership: Leadership, work: Callable[[Guard], Result]
     ) -> list[Result]:
-        term = None
-
-        def is_lost() -> bool:
-            return term is not None and term.guard._error() is not None
-
-        interruption = Interruption(f"the work under the lease {self.name!r}", is_lost)
-
-        def cancel() -> None:
-            # In a shutdown, the work has received SystemExit, and its cleanup may finish.
-            if not shutdown.is_stopping() or is_lost():
-                interruption.cancel()
-
+        term, outer_error = None, sys.exception()
         # Unavailable: the session is closed, or this process is a forked child of the work.
         with contextlib.suppress(Unavailable):
-            term = runner.call(lambda: leadership.begin_term(cancel), connects=False)
+            term = runner.call(lambda: leadership.begin_term(lambda: None), connects=False)
         if term is None or leadership.is_stopped or shutdown.is_stopping():
             leadership.stop()
             return []
         held, results = self._wrap(term.guard), list[Result]()
         try:
-            with held._block(interruption):
-                # A shutdown that began just before this block has not interrupted the thread.
-                if not term.guard._error() and not shutdown.is_stopping():
-                    interruption.call(lambda: results.append(check_result(work(held))))
+            results = held._perform(lambda: check_result(work(held)))
         except (Exception, asyncio.CancelledError) as error:
             if not term.is_valid():
                 log_cancelled(held.name, error)
             elif not leadership.restarts_after(held.name, error):
                 raise
-            if replaced := signals.exit_in(error, interruption.outer_error):
+            if replaced := signals.exit_in(error, outer_error):
                 raise replaced from None
         return results if term.is_valid() else []

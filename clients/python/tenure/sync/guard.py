@@ -5,24 +5,25 @@ import contextlib
 import functools
 import inspect
 import math
+import threading
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from datetime import timedelta
+from datetime import datetime, timedelta
 from types import TracebackType
 from typing import Self
 
 from .. import guard
 from ..belief import Lost
-from ..configuration.arguments import Duration
+from ..configuration.arguments import Duration, WrongWork, seconds
 from ..connections.call import DEADLINE_SECONDS
 from ..leases import blocks, guard_base
 from ..leases.blocks import Block
 from ..outcome import TenureError, Unavailable, Unknown
-from ..runtime import signals
+from ..runtime import native, signals, timers
 from ..scheduling.job_guard import JobGuard
 from . import green, shutdown
 from .deadline import limit_of
-from .interrupt import Interruption, cancelled_calls
-from .runner import Runner, reject_event_loop
+from .runner import Runner, check_stops, reject_event_loop, waking
+from .work import Work, unaware
 
 
 class Holding:
@@ -31,9 +32,11 @@ class Holding:
     def __init__(self, runner: Runner, inner: guard_base.Holding) -> None:
         self._runner, self._inner = runner, inner
         self._earlier_cancellations = _cancellations()
+        #: Those of `on_stop` outside of any block.
+        self._listeners: list[contextlib.ExitStack] = []
 
     def is_held(self) -> bool:
-        """Whether this process may act as the holder now."""
+        """Whether this process holds the lease, and its work may continue."""
         return self._inner.is_held()
 
     def remaining(self) -> float:
@@ -41,8 +44,51 @@ class Holding:
         return self._inner.remaining()
 
     def ensure_held(self) -> None:
-        """Raises LeaseLost unless the lease is held."""
+        """Raises unless `is_held()`: Cancelled in the work of `run`, a leader, a job or a shard, and
+        otherwise LeaseLost. Call it between the steps of a long work."""
+        if native.running_loop() is None:
+            own = [block for block in blocks.enclosing(self._inner._grants[0]) if block.check]
+            check_stops(unaware() + own, may_exit=bool(self._inner._ending()))
         self._inner.ensure_held()
+
+    def sleep(self, duration: Duration) -> None:
+        """Like `time.sleep`, but raises as `ensure_held` does as soon as the work must stop."""
+        reject_event_loop()
+        ends = native.monotonic() + seconds("duration", duration)
+        wakeups: green.Mailbox[None] = green.Mailbox()
+        with waking(wakeups, [*self._inner._grants, *blocks.enclosing_grants()]):
+            self.ensure_held()
+            while (left := ends - native.monotonic()) > 0:
+                # In a forked child, no thread would wake this one.
+                wakeups.get(min(left, timers.STEP_SECONDS) if native.is_green() else left)
+                self.ensure_held()
+
+    def on_stop(self, callback: Callable[[], object]) -> None:
+        """Calls `callback` once, in a new thread, when the work must stop or the lease is lost. Use
+        it to end a library's own loop. It is forgotten at the end of the enclosing work or block."""
+        check_function("on_stop", callback)
+        inner, start_thread, first = self._inner, green.starter(), [None]
+        own = blocks.enclosing(inner._grants[0])
+
+        def call_back() -> None:
+            with guard_base.logging_failure(inner._grants[0].key.name):
+                callback()
+
+        def notify() -> None:
+            if inner._loss() or inner._interruption():
+                for block in own:
+                    block.saw_loss = True
+                with contextlib.suppress(IndexError):
+                    first.pop()
+                    start_thread(call_back)
+
+        listeners = contextlib.ExitStack()
+        listeners.enter_context(inner._listening(notify, with_doom=True))
+        if own:
+            own[-1].cleanups += (listeners.close,)
+        else:
+            self._listeners.append(listeners)
+        notify()
 
     def lost(self, timeout: Duration | None = None) -> Lost | None:
         """Waits until the lease is lost, and returns the reason. None after `timeout`."""
@@ -50,8 +96,8 @@ class Holding:
         return error.lost if (error := self._inner._error()) else None
 
     def wait_ending(self, timeout: Duration | None = None) -> Lost | None:
-        """Waits until the lease is revoked or lost, and returns the reason. None after `timeout`.
-        A revoked lease is still held for `remaining()` seconds."""
+        """Waits until the lease is revoked or lost, or its work must stop, and returns the reason.
+        None after `timeout`. The program has `remaining()` seconds to finish."""
         self._wait(self._inner.wait_ending, timeout)
         return self._inner._ending()
 
@@ -62,33 +108,12 @@ class Holding:
         *args: Arguments.args,
         **kwargs: Arguments.kwargs,
     ) -> Result:
-        """Calls `work` in this thread, and returns its result. If the lease is lost, raises
-        Cancelled inside the work, and then LeaseLost here. Does not release the lease.
-
-        Outside the main thread, the work usually finishes its current blocking call first."""
+        """Calls `work` in this thread, and returns its result. Once the work must stop, `ensure_held`
+        and `sleep` raise Cancelled in it, and this call then raises LeaseLost. Nothing interrupts
+        work that never asks its guard. Does not release the lease."""
         reject_event_loop()
         check_function("run", work)
-        inner = self._inner
-        interruption = Interruption(inner._subject(), inner._error)
-        results: list[Result] = []
-
-        def stop() -> None:
-            # The work may release the lease itself, and then continues.
-            if blocks.calling_thread.get() is not interruption.thread or inner._loss():
-                interruption.cancel()
-
-        def interrupt() -> None:
-            # In a shutdown, the work has received SystemExit, and its cleanup may finish.
-            if not shutdown.is_stopping(interruption.thread):
-                interruption.cancel()
-
-        with self._block(interruption), inner._listening(stop), inner._working(interrupt):
-            if error := inner._error() or inner._interruption():
-                raise error
-            is_complete = interruption.call(lambda: results.append(work(*args, **kwargs)))
-        if error := inner._loss() if is_complete else (inner._interruption() or inner._error()):
-            raise error
-        return check_result(results[0])
+        return self._run(lambda: work(*args, **kwargs), is_supervised=False)
 
     def on_lost(self, callback: Callable[[Lost], object]) -> None:
         """Calls `callback` once, in a new thread, if the lease is lost, but not if the program
@@ -111,9 +136,9 @@ class Holding:
         try:
             reject_event_loop()
             if self._inner._grants[0].lost() and self._has_ended():
-                self.ensure_held()
+                self._inner._ensure_believed()
             block = self._inner._new_block()
-            self._runner.blocks[self._inner._open_block(block)] = green.caller()
+            self._runner.blocks[self._inner._open_block(block)] = threading.current_thread()
             return self
         except BaseException as error:
             self._end_if_interrupted(error, block or self._inner._new_block())
@@ -128,10 +153,10 @@ class Holding:
         block = None
         try:
             block = self._inner._current_block()
-            self._inner._close_block(block)
+            stop = self._inner._close_block(block)
             self._check_thread()
             error = self._inner._failure(block, error)
-            loss = self._finish(block, error)
+            loss = self._finish(block, error) or stop
         except BaseException as interruption:
             self._end_if_interrupted(interruption, block or self._inner._current_block())
             raise
@@ -190,17 +215,32 @@ class Holding:
                 limit=limit_of(limit),
             )
 
+    def _run[Result](self, work: Callable[[], Result], is_supervised: bool) -> Result:
+        inner = self._inner
+        inner._ensure_believed()
+        with self._working(is_supervised) as call, inner._working():
+            results = call.call(work)
+            if error := inner._error_after(call.block, was_cancelled=not results):
+                raise error
+        return check_result(results[0])
+
+    def _perform[Result](self, work: Callable[[], Result]) -> list[Result]:
+        """Runs the work of a term. The list has its result, unless Cancelled has ended it."""
+        with self._working(is_supervised=True) as call:
+            return call.call(work)
+
     @contextlib.contextmanager
-    def _block(self, interruption: Interruption) -> Iterator[None]:
-        """Marks the calling thread as working under the leases."""
-        block = Block(self._inner._grants, releases=False)
+    def _working(self, is_supervised: bool) -> Iterator[Work]:
+        runner = self._runner
+        call = Work(self._inner, (lambda: runner.exit_if_stuck) if is_supervised else None)
         try:
-            blocks.enter(block)
-            self._runner.blocks[block] = interruption.thread
-            yield
+            blocks.enter(call.block)
+            runner.blocks[call.block] = threading.current_thread()
+            shutdown.exit_if_stopping()  # A shutdown just before this block has missed it.
+            yield call
         finally:
-            block.is_open = False
-            self._runner.leave(block)
+            blocks.leave(call.block)
+            runner.leave(call.block)
 
     # A job may catch the exception of a shutdown or of an outer call, and return normally.
     def _check_thread(self) -> None:
@@ -249,7 +289,7 @@ class Guard(Holding):
 
     def set_value(self, value: str) -> None:
         """Replaces the value that readers of the lease see."""
-        self.ensure_held()
+        self._inner._ensure_believed()
         self._runner.call(lambda: self._inner.set_value(value), limit=DEADLINE_SECONDS)
 
     def release(self, *, cooldown: Duration = 0) -> None:
@@ -267,13 +307,26 @@ class Guard(Holding):
     def done(self) -> None:
         """Ends a job as a success, for programs without a `with` block."""
         if not self._inner._needs_ending():
-            self.ensure_held()
+            self._inner._ensure_believed()
         self._check_thread()
         self._runner.call(self._inner.done, is_release=True)
 
     def transfer(self, to: str, *, force: bool = False) -> None:
         """Hands the grant to another holder, which waits in the queue."""
         self._give_up(lambda: self._inner.transfer(to, force=force), self._release_limit())
+
+
+class Shard(Guard):
+    """For annotations: the guard of a shard's work."""
+
+    slot: int
+
+
+class ScheduledRun(Guard):
+    """For annotations: the guard of a scheduled job."""
+
+    occurrence: str
+    scheduled_at: datetime
 
 
 class Guards(Holding, Mapping[str, Guard]):
@@ -300,14 +353,15 @@ class Guards(Holding, Mapping[str, Guard]):
 
 
 def _cancellations() -> int:
-    return shutdown.is_stopping() + cancelled_calls()
+    has_exited = shutdown.is_stopping() and threading.current_thread() is threading.main_thread()
+    return has_exited + sum(block.saw_loss for block in blocks.around() if block.check)
 
 
 def check_result[Result](result: Result) -> Result:
     """Rejects a coroutine. Otherwise a job that has never started would count as done."""
     if inspect.iscoroutine(result):
         result.close()
-        raise TypeError(
+        raise WrongWork(
             "the work returned a coroutine, which tenure.sync does not run: "
             "call asyncio.run in the work, or use tenure.connect for async code"
         )

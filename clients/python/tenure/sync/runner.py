@@ -7,9 +7,11 @@ gets another runner there.
 import asyncio
 import contextlib
 import math
+import sys
 import threading
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterator
+from contextlib import AbstractContextManager
 from typing import Any, Protocol
 
 from ..connections.call import DEADLINE_SECONDS
@@ -17,29 +19,40 @@ from ..connections.failover import CLOSED, inherited
 from ..elections.terms import CLOSE_SECONDS
 from ..leases import blocks
 from ..leases.blocks import Block
-from ..leases.grant import Grant
+from ..leases.grant import Grant, listening
 from ..outcome import Unavailable
-from ..runtime import native, parking, signals
+from ..runtime import native, parking, signals, timers
 from ..runtime.fork import process
 from ..session import Session
 from . import green, shutdown
 from .deadline import Deadline
 from .exchange import WAKE_SECONDS
 from .short import ShortLocks
-
-#: Above this number of waiting threads, WAKE_SECONDS grows with the square of their number. Threads
-#: that wake up together compete for the GIL, and would starve the session's thread.
-WAITERS_FEW = 50
+from .work import unaware
 
 
 def reject_event_loop() -> None:
     """Raises RuntimeError if the calling thread runs an event loop."""
-    if asyncio._get_running_loop() is None:
+    if native.running_loop() is None:
         return
     raise RuntimeError(
         "this call of tenure.sync would block the running event loop: "
         "use `async with tenure.connect(...)` here, or move the code to asyncio.to_thread"
     )
+
+
+def waking(mailbox: green.Mailbox[Any], grants: list[Grant]) -> AbstractContextManager[None]:
+    """During the block, the mailbox gets None at each stop or loss of these grants."""
+    return listening(grants, lambda: mailbox.put(None), with_doom=True)
+
+
+def check_stops(works: list[Block], may_exit: bool = True) -> None:
+    """Raises if this thread must exit, or one of these calls of a work must stop."""
+    if may_exit:
+        shutdown.exit_if_stopping()
+    for block in works:
+        assert block.check is not None
+        block.check()
 
 
 class Stoppable(Protocol):
@@ -83,8 +96,10 @@ class Call[Result]:
 class Runner:
     """The background thread of one session in one process."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, exit_if_stuck: bool = False) -> None:
         self.session = session
+        #: Whether work that outlives its lease ends the process. False once a close has begun.
+        self.exit_if_stuck = exit_if_stuck
         self.short_locks = ShortLocks(session, self.soon)
         #: The open blocks of the session's guards, and the threads that entered them.
         self.blocks: dict[Block, threading.Thread] = {}
@@ -101,6 +116,8 @@ class Runner:
         self._start_lock = threading.RLock()
         self._opening: asyncio.Task[None] | None = None
         self._is_closed = session._is_closed
+        #: Whether the thread's loop has ended.
+        self._has_ended = False
         shutdown.register(self)
 
     def is_inherited(self) -> bool:
@@ -124,28 +141,30 @@ class Runner:
         false, the first call on a session of `connect` fails if no member can be reached.
 
         If the loop is stuck after `limit` seconds, the call ends as after an interruption, and raises
-        Unknown. A read raises Unavailable."""
+        Unknown. A read raises Unavailable. A longer wait in a work that must stop raises Cancelled."""
         reject_event_loop()
-        thread, caller = self._start(), green.caller()
+        self._start()
+        caller = threading.current_thread()
         finished: green.Mailbox[asyncio.Task[Result]] = green.Mailbox()
         connects = connects and not is_release
         call = Call(lambda: self._serve(work, caller, connects), finished.put, discard, is_release)
         deadline = Deadline(limit, self.soon)
+        works = [] if is_release or limit <= DEADLINE_SECONDS else unaware()
+        # A greenlet that waits here survives a fork, and Ctrl-C ends no wait on Windows.
+        step = timers.STEP_SECONDS if native.is_green() or sys.platform == "win32" else 3_600
         try:
             self._mailboxes.add(finished)
             self.soon(call.begin)
-            while True:
-                # A greenlet that waits here survives a fork, but the thread does not.
-                is_alive = thread.is_alive() and not self.is_inherited()
-                ended = finished.get(min(self._wake_seconds(caller), deadline.until_check()))
-                if not is_release:
-                    shutdown.exit_if_stopping()
-                if ended is not None and not ended.cancelled():
-                    return ended.result()
-                if ended is not None or not is_alive:
-                    raise Unavailable(CLOSED)
-                if deadline.is_missed():
-                    break
+            with waking(finished, [grant for block in works for grant in block.grants]):
+                while not deadline.is_missed():
+                    is_alive = not self._has_ended and not self.is_inherited()
+                    check_stops(works, may_exit=not is_release)
+                    ended = finished.get(min(step, deadline.until_check()) if is_alive else 0)
+                    if ended is not None and not ended.cancelled():
+                        return ended.result()
+                    if ended is not None or not is_alive:
+                        check_stops(works, may_exit=not is_release)
+                        raise Unavailable(CLOSED)
         except BaseException:
             self.soon(call.abandon)
             raise
@@ -154,14 +173,25 @@ class Runner:
         # In this order, a session that has never connected cannot send the call any more.
         self.soon(call.abandon)
         may_take_effect = not is_read and self.session._channel.links.has_connected
-        raise deadline.error(thread, may_take_effect)
+        raise deadline.error(may_take_effect)
 
     def is_caller_stopping(self) -> bool:
         """Whether the current thread has been told to exit, or has closed the session."""
         return shutdown.is_stopping() or self._closer is threading.current_thread()
 
-    def wake_callers(self) -> None:
-        """Lets each waiting thread notice a shutdown or a close now."""
+    def stop_threads(self, spared: Collection[threading.Thread]) -> None:
+        """Stops the work of all other threads, and wakes those that wait for a call."""
+
+        def stop() -> None:
+            for block, thread in self.blocks.copy().items():
+                for grant in () if thread in spared else block.grants:
+                    grant.stop_work("cancelled", "the process is ending")
+
+        self.exit_if_stuck = False
+        self.soon(stop)
+        self._wake_callers()
+
+    def _wake_callers(self) -> None:
         for mailbox in self._mailboxes.copy():
             mailbox.put(None)
 
@@ -178,7 +208,7 @@ class Runner:
     @contextlib.contextmanager
     def leading(self, leadership: Stoppable) -> Iterator[None]:
         """Surrounds a call of `lead` or `shards`, which `close` stops and waits for."""
-        thread = self._leaders[leadership] = green.caller()
+        thread = self._leaders[leadership] = threading.current_thread()
         try:
             yield
         finally:
@@ -206,6 +236,7 @@ class Runner:
         if self.is_inherited():
             return
         closer, deadline = threading.current_thread(), native.monotonic() + CLOSE_SECONDS
+        self.exit_if_stuck = False
         self.short_locks.stop()
         # The work itself, or a signal handler on top of it, cannot wait for the work's end.
         is_working = self._is_working(closer) or self._stop_own_blocks(closer)
@@ -224,16 +255,7 @@ class Runner:
             _, thread, stop = self._started
             self.soon(lambda: self._begin_stop(closer, stop))
             thread.join(2 * DEADLINE_SECONDS)
-            self.wake_callers()
         shutdown.unregister(self)
-
-    def _wake_seconds(self, caller: threading.Thread) -> float:
-        seconds = WAKE_SECONDS * (len(self._mailboxes) / WAITERS_FEW) ** 2
-        if seconds <= WAKE_SECONDS or self._is_closed or shutdown.is_stopping():
-            return WAKE_SECONDS
-        # Work under a lease must receive its cancellation promptly, and the main thread its signals.
-        is_urgent = blocks.enclosing_grants() or caller is threading.main_thread()
-        return WAKE_SECONDS if is_urgent else seconds
 
     def _is_finishing(self) -> bool:
         return any(state.is_finishing() for state in self.session._own_states())
@@ -302,7 +324,7 @@ class Runner:
             if self._is_closed:
                 raise Unavailable(CLOSED)
             if self._started is None:
-                loop, stop = native.new_event_loop(), asyncio.Event()
+                loop, stop = native.Loop(), asyncio.Event()
                 loop.set_exception_handler(self._report)
                 try:
                     thread = native.Thread("tenure", lambda: self._run(loop, stop))
@@ -313,8 +335,12 @@ class Runner:
                 shutdown.register(self)  # The main thread may not have called `connect`.
             return self._started[1]
 
-    def _run(self, loop: asyncio.AbstractEventLoop, stop: asyncio.Event) -> None:
-        parking.run_loop(loop, self._live(stop))
+    def _run(self, loop: native.Loop, stop: asyncio.Event) -> None:
+        try:
+            parking.run_loop(loop, self._live(stop))
+        finally:
+            self._has_ended = self._started is not None and self._started[2] is stop
+            self._wake_callers()
 
     async def _live(self, stop: asyncio.Event) -> None:
         await stop.wait()

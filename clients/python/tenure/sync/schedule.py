@@ -4,13 +4,14 @@ import asyncio
 import contextlib
 import functools
 from collections.abc import Callable
+from typing import cast
 
 from .. import guard
 from ..outcome import Unavailable
 from ..scheduling.exits import ExitFilter
 from ..scheduling.schedule import Schedule
 from . import shutdown
-from .guard import Guard
+from .guard import Guard, ScheduledRun
 from .runner import Runner
 
 
@@ -18,7 +19,7 @@ def run_schedule(
     schedule: Schedule,
     runner: Runner,
     wrap: Callable[[guard.Guard], Guard],
-    work: Callable[[Guard], object],
+    work: Callable[[ScheduledRun], object],
 ) -> None:
     """Returns when the session closes, or the work has swallowed the exit of a shutdown."""
     # Unavailable: the session is closed, or this process is a forked child of the work.
@@ -32,7 +33,9 @@ def run_schedule(
             with shutdown.sparing(shutdown.SparedJob(inner._finish_within, shut_down)):
                 try:
                     with wrap(inner) as held, exits:
-                        held.run(work, held)
+                        held._run(
+                            functools.partial(work, cast(ScheduledRun, held)), is_supervised=True
+                        )
                 except (Exception, asyncio.CancelledError) as error:
                     schedule.log_failure(inner, error)
                     if replaced := exits.hidden_exit(error):

@@ -15,7 +15,9 @@ from ..configuration.arguments import Duration, check_parameters
 from ..configuration.namespace import DynamicNamespace
 from ..configuration.settings import Endpoints
 from ..connections.call import DEADLINE_SECONDS
-from ..elections.shards import RESTART_SECONDS, Options
+from ..elections.shards import Options
+from ..elections.terms import RESTART_SECONDS
+from ..leadership import Health
 from ..leases.guard_base import Holding
 from ..outcome import Unavailable
 from ..runtime.fork import Process, process
@@ -23,7 +25,7 @@ from ..scheduling.schedule import Schedule
 from ..watch import Watcher as AsyncWatcher
 from .deadline import limit_of, wait_limit
 from .election import Election
-from .guard import Guard, Guards, check_function
+from .guard import Guard, Guards, ScheduledRun, Shard, check_function
 from .runner import Runner, reject_event_loop
 from .schedule import run_schedule
 from .shards import Shards
@@ -37,15 +39,18 @@ def connect(
     token: str | None = None,
     namespace: str | None = None,
     holder: str | None = None,
+    exit_if_stuck: bool = True,
 ) -> Session:
     """A session that all threads can share. The arguments are those of `tenure.connect`.
 
     It connects at its first call or `with` block, and raises Unavailable there if no member can be
     reached. Only jobs and the calls of an election wait for the cluster instead. It closes at the
-    end of that block, at `close`, or when the program exits."""
-    return Session(
-        session.connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
-    )
+    end of that block, at `close`, or when the program exits.
+
+    If the work of a leader, a job or a shard still runs when its lease is lost, the session ends the
+    process, unless `exit_if_stuck` is false."""
+    inner = session.connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
+    return Session(inner, exit_if_stuck)
 
 
 def open(
@@ -54,10 +59,11 @@ def open(
     token: str | None = None,
     namespace: str | None = None,
     holder: str | None = None,
+    exit_if_stuck: bool = True,
 ) -> Session:
     """Like `connect`, but the session starts without the cluster, as with `tenure.open`."""
     inner = session.open(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
-    return Session(inner)
+    return Session(inner, exit_if_stuck)
 
 
 def _wrapped[**Arguments, Inner, Result](
@@ -136,14 +142,15 @@ class Session:
     #: The namespace of each call that names none.
     namespace = DynamicNamespace(lambda self: self._inner.namespace)
 
-    def __init__(self, inner: session.Session) -> None:
+    def __init__(self, inner: session.Session, exit_if_stuck: bool = False) -> None:
         self._inner = inner
-        self._runners: dict[Process, Runner] = {process(): Runner(inner)}
+        self._new_runner = functools.partial(Runner, inner, exit_if_stuck)
+        self._runners: dict[Process, Runner] = {process(): self._new_runner()}
 
     @property
     def _runner(self) -> Runner:
         runner = self._runners.get(process())
-        return runner or self._runners.setdefault(process(), Runner(self._inner))
+        return runner or self._runners.setdefault(process(), self._new_runner())
 
     def _wrap_guard(self, inner: guard.Guard) -> Guard:
         # `reuse` returns the same wrapper. A weak dictionary would run a callback at the end of
@@ -178,7 +185,7 @@ class Session:
     def schedule(
         self,
         name: str,
-        work: Callable[[Guard], object],
+        work: Callable[[ScheduledRun], object],
         *,
         cron: str,
         zone: str,
@@ -196,7 +203,7 @@ class Session:
         stop_margin: Duration | None = None,
     ) -> None:
         """Calls `work(guard)` in this thread at each scheduled time, until the session closes. It
-        cancels the work as `guard.run` does. `tenure.Session.schedule` has the details."""
+        stops the work as `lead` does. `tenure.Session.schedule` has the details."""
         check_function("schedule", work)
         check_parameters("schedule", work)
         schedule = Schedule(
@@ -219,7 +226,7 @@ class Session:
     def shards(
         self,
         name: str,
-        work: Callable[[Guard], object],
+        work: Callable[[Shard], object],
         *,
         count: int,
         restart_after: Duration = RESTART_SECONDS,
@@ -229,7 +236,7 @@ class Session:
         stop_margin: Duration | None = None,
     ) -> None:
         """Calls `work(guard)` for each shard of this process, each in a thread of its own, until the
-        session closes. It cancels the work as `guard.run` does. `tenure.Session.shards` has the
+        session closes. It stops the work as `lead` does. `tenure.Session.shards` has the
         details."""
         check_function("shards", work)
         check_parameters("shards", work)
@@ -249,6 +256,10 @@ class Session:
         """A candidate or observer in the election for a lease. This sends no request."""
         inner = self._inner.election(name, holder=holder, ttl=ttl, value=value, namespace=namespace)
         return Election(lambda: self._runner, inner, self._wrap_guard)
+
+    def health(self) -> Health:
+        """For a liveness probe. Sends no request, and does not block."""
+        return self._inner.health()
 
     def close(self) -> None:
         """Stops jobs and `lead`, releases the leases, and ends the background thread. If a thread

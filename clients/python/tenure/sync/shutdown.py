@@ -1,9 +1,10 @@
 """Closes the blocking sessions on SIGTERM and at the program's exit.
 
-    SIGTERM ──▶ SystemExit in the main thread, and in each thread that holds or awaits a lease
+    SIGTERM ──▶ SystemExit in the main thread, and a stop for the work of each other thread
             ──▶ their `with` blocks end: first the work, then the lease
             ──▶ the program exits with code 143, and its sessions close
 
+Nothing is thrown into those threads. Their next call of Tenure raises SystemExit.
 Other threads could keep the program alive, although SIGTERM normally ends it at once. So a
 watchdog ends the process after GRACE_SECONDS. `terminate.py` says when the handler is installed.
 
@@ -15,12 +16,12 @@ import contextlib
 import os
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import NamedTuple, Protocol
 
 from ..runtime import native, system, terminate
+from . import work
 from .green import exit_exception
-from .interrupt import raise_in
 
 GRACE_SECONDS = 5.0
 #: How often the watchdog checks whether the spared jobs have ended, in seconds.
@@ -30,11 +31,8 @@ POLL_SECONDS = 0.1
 class Closable(Protocol):
     """An open session."""
 
-    def busy_threads(self) -> set[threading.Thread]:
-        """The threads that are in a block of one of its guards."""
-
-    def wake_callers(self) -> None:
-        """Wakes the threads that wait for one of its calls."""
+    def stop_threads(self, spared: Collection[threading.Thread]) -> None:
+        """Stops the work of all other threads, and wakes those that wait for a call."""
 
     def close(self) -> None:
         """Releases the leases that no other thread is using."""
@@ -89,13 +87,13 @@ def sparing(job: SparedJob) -> Iterator[None]:
     finally:
         _spared.pop(thread, None)
     if _is_stopping:
-        raise exit_exception(thread)(terminate.EXIT_CODE)
+        raise exit_exception()(terminate.EXIT_CODE)
 
 
 def exit_if_stopping() -> None:
     """Ends the calling thread during a shutdown. The main thread may continue its cleanup."""
     if is_stopping() and threading.current_thread() is not threading.main_thread():
-        raise exit_exception(threading.current_thread())(terminate.EXIT_CODE)
+        raise exit_exception()(terminate.EXIT_CODE)
 
 
 def end_process_soon() -> None:
@@ -112,11 +110,8 @@ def _stop_threads() -> None:
         spared = _spared.copy()
         for job in spared.values():
             job.shut_down()
-        busy = {thread for session in list(_open) for thread in session.busy_threads()}
-        for thread in busy - {threading.main_thread(), *spared}:
-            raise_in(thread, exit_exception(thread))
         for session in list(_open):
-            session.wake_callers()
+            session.stop_threads({threading.main_thread(), *spared})
 
 
 def _on_sigterm() -> bool:
@@ -145,8 +140,11 @@ def _exit_after(seconds: float) -> None:
 
 def _close_all() -> None:
     _stop_threads()
-    for session in list(_open):
-        session.close()
+    try:
+        for session in list(_open):
+            session.close()
+    finally:
+        work.kill_children()
 
 
 atexit.register(_close_all)

@@ -2,12 +2,14 @@
 so `run`, `with` blocks and the notices behave as in production."""
 
 import functools
+from datetime import datetime
+from typing import cast
 
 from .. import session, sync
 from ..belief import Belief, Lost
 from ..connections.call import NEVER
 from ..connections.channel import Channel
-from ..guard import Guard, Guards
+from ..guard import Guards, ScheduledRun, Shard
 from ..leases.grant import Grant
 from ..leases.key import Key, Keys
 from ..results import Fields
@@ -56,8 +58,9 @@ class _Grant(Grant):
         pass
 
 
-class FakeGuard(Guard):
-    """A `tenure.Guard` that is held until it is released, or the test calls `lose`."""
+class FakeGuard(Shard, ScheduledRun):
+    """A `tenure.Guard` that is held until it is released, or the test calls `lose`. With `slot` it
+    stands for a shard, and with `scheduled_at` for a scheduled run."""
 
     _grant: _Grant
 
@@ -70,10 +73,14 @@ class FakeGuard(Guard):
         namespace: str = "default",
         slot: int | None = None,
         occurrence: str | None = None,
+        scheduled_at: datetime | None = None,
     ) -> None:
         key = Key(namespace, name, 1, holder)
         super().__init__(_Grant(_unconnected()._channel, key, token), slot)
-        self.occurrence = occurrence
+        self.scheduled_at = cast(datetime, scheduled_at)
+        self.occurrence = cast(
+            str, occurrence or (scheduled_at and f"{scheduled_at:%Y-%m-%dT%H:%M}")
+        )
 
     @property
     def value(self) -> str | None:
@@ -96,7 +103,7 @@ class FakeGuards(Guards):
         super().__init__(list(guards))
 
 
-class FakeSyncGuard(sync.Guard):
+class FakeSyncGuard(sync.Shard, sync.ScheduledRun):
     """The same as `FakeGuard`, for `tenure.sync`."""
 
     _inner: FakeGuard
@@ -110,9 +117,16 @@ class FakeSyncGuard(sync.Guard):
         namespace: str = "default",
         slot: int | None = None,
         occurrence: str | None = None,
+        scheduled_at: datetime | None = None,
     ) -> None:
         inner = FakeGuard(
-            name, token, holder=holder, namespace=namespace, slot=slot, occurrence=occurrence
+            name,
+            token,
+            holder=holder,
+            namespace=namespace,
+            slot=slot,
+            occurrence=occurrence,
+            scheduled_at=scheduled_at,
         )
         super().__init__(_runner(process()), inner)
 

@@ -14,6 +14,7 @@ from ..configuration.arguments import Duration, seconds
 from ..configuration.namespace import from_environment
 from ..outcome import TenureError, refusal
 from ..results import Fields
+from ..runtime import native
 from ..session import Session
 from . import shared
 from .firing import FiredRun, Firing, running_job
@@ -87,7 +88,7 @@ class Server:
         program's call of `schedule`. Raises TimeoutError if all that takes more than `timeout`.
 
         The job of a `Service` needs no start of the service. Its name includes the prefix."""
-        if asyncio._get_running_loop() is not None:
+        if native.running_loop() is not None:
             raise RuntimeError("fire would block the event loop: use `await server.fire_async(…)`")
         return self._fire(name, namespace, timeout, None)
 

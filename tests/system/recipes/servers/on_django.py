@@ -2,6 +2,7 @@
 
 import shop
 from django.conf import settings
+from django.core.asgi import get_asgi_application
 from django.core.management import execute_from_command_line
 from django.core.wsgi import get_wsgi_application
 from django.http import HttpRequest, HttpResponse
@@ -25,6 +26,7 @@ settings.configure(
 urlpatterns = [path("healthz", healthz), path("charge/<account>/<int:timeout>", charge)]
 shop.declare_blocking_work()
 app = get_wsgi_application()
+asgi = get_asgi_application()
 
 if __name__ == "__main__":
     execute_from_command_line()

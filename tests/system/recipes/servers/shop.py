@@ -7,7 +7,6 @@ import asyncio
 import contextlib
 import os
 import subprocess
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -37,7 +36,7 @@ def printing(kind: str, guard: Guard) -> Iterator[None]:
 def work(kind: str, guard: Guard) -> None:
     with printing(kind, guard):
         while not (GATES / kind).exists():
-            time.sleep(0.05)
+            guard.sleep(0.05)
 
 
 async def work_async(kind: str, guard: Guard) -> None:

@@ -15,9 +15,8 @@ TTL_SECONDS = 6
 module_level = tenure.sync.open()
 
 
-def work() -> None:
-    for _ in range(600):
-        time.sleep(0.1)
+def work(guard: tenure.sync.Guard) -> None:
+    guard.sleep(60)
     pytest.fail("the work was not cancelled")
 
 
@@ -32,7 +31,7 @@ def test_lease_is_extended_lost_and_released(tenure_server: Server) -> None:
         lost = module_level.hold("lost", ttl=TTL_SECONDS)
         tenure_server.lose("lost")
         with pytest.raises(tenure.LeaseLost):
-            lost.run(work)
+            lost.run(work, lost)
         assert kept.lost(timeout=TTL_SECONDS) is None
         tenure_server.session.check("kept", kept.token)
     assert not tenure_server.session.get("kept").held
