@@ -3,6 +3,7 @@
 import asyncio
 import threading
 import time
+from unittest import mock
 
 from services import ServiceTest, until, wait_for
 
