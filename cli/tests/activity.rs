@@ -25,6 +25,16 @@ fn failing_leader_and_long_hold_are_shown() {
 }
 
 #[test]
+fn stuck_work_is_shown() {
+    let node = Server::start();
+    let report =
+        serde_json::json!({"name": "app/job", "holder": "pod-1", "token": "41", "reason": "ignores_stop"});
+    assert_eq!(support::http(node.clients(), &support::post_request("/v1/stuck", &report)).status, 204);
+    let warnings = String::from_utf8(node.tenure(&["activity"]).stderr).unwrap();
+    assert!(warnings.contains("\"app/job\"") && warnings.contains("\"pod-1\""), "{warnings}");
+}
+
+#[test]
 fn marker_is_no_lock_but_a_lock_may_be_named_like_one() {
     let node = Server::start();
     let holds = || {

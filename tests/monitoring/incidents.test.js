@@ -23,6 +23,7 @@ describe("after an incident, the dashboard shows", () => {
     await shows(attention, /reports\/dump.*<i>disk full/);
     await shows(attention, /reports\/sum in prodschedule refusedthe cron expression "0 25 /);
     await shows(attention, /search\/indexer in prodleader fails<u>it hangs/);
+    await shows(attention, /search\/reindex in prodwork is stuckIt still runs.*<u>pod-8/);
     await assertAccessible(page);
     await follow(attention, "billing/leader");
     await shows(column(card(page, "History"), "Held"), /^(\d.* m?s\n?){4}$/);

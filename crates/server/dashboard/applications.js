@@ -1,7 +1,7 @@
 // The list of applications, and the problems that their figures reveal.
 
 /** @import { Activity, Application, Context, View } from "./types.js" */
-/** @import { FailingLeader, UnstableElection } from "./types.js" */
+/** @import { FailingLeader, StuckWork, UnstableElection } from "./types.js" */
 import { html, render } from "./dom.js";
 import { count, dateAndTime, duration, plural } from "./format.js";
 import { problemItem } from "./items.js";
@@ -107,13 +107,34 @@ function failingItem(leader, now) {
   return problemItem(leader, "leader fails", userText(leader.error), advice);
 }
 
+const STUCK_REASONS = {
+  outlived_lease: "It still runs after the loss of its lease",
+  ignores_stop: "It has ignored a stop for over a minute",
+  slow_call: "It has been in one call for over a minute",
+};
+
 /**
- * The items for failing leaders, troubled shards, and refused applications and schedules.
+ * @param {StuckWork} work
+ * @param {number} now
+ */
+function stuckItem(work, now) {
+  const cause = `${STUCK_REASONS[work.reason]} · Reported ${ago(work.since_ms, now)} · `;
+  const advice = ["Read the log of ", userText(work.holder), ", or restart it"];
+  const element = problemItem(work, "work is stuck", cause, ...advice);
+  // The work of several grants of one lease can be stuck.
+  element.dataset.key += ` ${work.token}`;
+  return element;
+}
+
+/**
+ * The items for stuck work, failing leaders, troubled shards, and refused applications and
+ * schedules.
  * @param {Activity} activity
  */
 export function problemItems(activity) {
   const { unstable_elections, troubled_shards, applications, now_ms: now } = activity;
   return [
+    activity.stuck_work.map((work) => stuckItem(work, now)),
     activity.failing_leaders.map((leader) => failingItem(leader, now)),
     unstable_elections.map((election) => unstableItem(election, now)),
     [...troubled_shards].sort((a, b) => b.unowned - a.unowned).map((it) => troubledItem(it, now)),
@@ -132,6 +153,7 @@ export function leaseProblems(activity, name) {
     ...activity,
     unstable_elections: activity.unstable_elections.filter((it) => it.last_term.name === name),
     failing_leaders: activity.failing_leaders.filter((it) => it.name === name),
+    stuck_work: activity.stuck_work.filter((it) => it.name === name),
     troubled_shards: activity.troubled_shards.filter((it) => it.name === name),
     applications: activity.applications
       .filter((it) => it.refused_schedule?.name === name)

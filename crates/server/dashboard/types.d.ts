@@ -312,6 +312,13 @@ export interface FailingLeader extends LeaseKey {
   since_ms: number;
 }
 
+export interface StuckWork extends LeaseKey {
+  holder: string;
+  token: string;
+  reason: "outlived_lease" | "ignores_stop" | "slow_call";
+  since_ms: number;
+}
+
 export interface TroubledShards extends LeaseKey {
   slots: number;
   unowned: number;
@@ -330,6 +337,7 @@ export interface Activity {
   applications: Application[];
   unstable_elections: UnstableElection[];
   failing_leaders: FailingLeader[];
+  stuck_work: StuckWork[];
   troubled_shards: TroubledShards[];
   silent_members: string[];
 }

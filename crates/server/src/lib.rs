@@ -75,7 +75,7 @@ mod tls;
 
 pub use activity::{
     ActivityReport, ApplicationActivity, Calls, ClientVersion, Durations, Episode, FailingLeader, Figures,
-    Hour, Refusal, RefusedSchedule, UnstableElection,
+    Hour, Refusal, RefusedSchedule, StuckWork, UnstableElection,
 };
 pub use config::{
     ClusterName, Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel,

@@ -136,6 +136,28 @@ fn leader_reports_its_problem_in_its_value() {
 }
 
 #[test]
+fn stuck_work_is_shown_to_its_application() {
+    let guarded = Guarded::start();
+    let (_, token) = app(&guarded, "billing", json!({}));
+    let (_, stranger) = app(&guarded, "payroll", json!({}));
+    let stuck = |token: &str| guarded.get(Some(token), "/v1/activity").json()["stuck_work"].clone();
+    let mut report = json!({"namespace": "prod", "name": "billing/a", "holder": "pod-1", "token": "41"});
+    report["reason"] = "bored".into();
+    assert_eq!(guarded.post(Some(&token), "/v1/stuck", &report).status, 400);
+    report["reason"] = "slow_call".into();
+    assert_eq!(guarded.post(Some(&stranger), "/v1/stuck", &report).status, 403);
+    assert_eq!(stuck(&token), json!([]));
+
+    assert_eq!(guarded.post(Some(&token), "/v1/stuck", &report).status, 204);
+    let since_ms = stuck(&token)[0]["since_ms"].clone();
+    report["reason"] = "outlived_lease".into();
+    ask(&mut guarded.session(&token), 1, "stuck", report.clone());
+    report["since_ms"] = since_ms;
+    assert_eq!(stuck(&token), json!([report]));
+    assert_eq!(stuck(&stranger), json!([]));
+}
+
+#[test]
 fn revoked_term_is_no_failure() {
     let guarded = Guarded::start();
     let (_, token) = app(&guarded, "billing", json!({}));

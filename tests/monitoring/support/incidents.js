@@ -59,7 +59,7 @@ async function stageShards(member) {
 }
 
 /**
- * A leader reports a call that hangs.
+ * A leader reports a problem in its value, and a job outlives its lease.
  * @param {Member} member
  */
 async function stageHungLeader(member) {
@@ -68,6 +68,8 @@ async function stageHungLeader(member) {
   /** @type {{token: string}} */
   const { token } = await member.call("/v1/acquire", { ...lease, ...terms });
   await member.call("/v1/extend", { ...lease, token, value: "failing: <u>it hangs" });
+  const job = { namespace: "prod", name: "search/reindex", holder: "<u>pod-8", token };
+  await member.call("/v1/stuck", { ...job, reason: "outlived_lease" });
 }
 
 /** @param {Member} member */

@@ -88,6 +88,16 @@ pub(super) fn warnings(report: &ActivityReport) -> Vec<String> {
             since(leader.since_ms),
         ));
     }
+    for work in &report.stuck_work {
+        warnings.push(format!(
+            "warning: the work of {} in namespace {} {}, first reported {}; read the log of {}, or restart it",
+            quoted(&work.name),
+            quoted(&work.namespace),
+            work.reason.describe(),
+            since(work.since_ms),
+            quoted(&work.holder),
+        ));
+    }
     warnings.extend(report.troubled_shards.iter().map(|pool| shard_warning(pool, report.now_ms)));
     for application in &report.applications {
         if let Some(refusal) = &application.figures.refused_schedule {

@@ -8,12 +8,14 @@ mod frames;
 mod job_records;
 mod plans;
 mod shards;
+mod stuck;
 
 pub use frames::{ClientFrame, ServerFrame};
 pub use job_records::*;
 pub use plans::*;
 use serde::{Deserialize, Serialize};
 pub use shards::*;
+pub use stuck::*;
 
 use crate::{
     call::*, claim_all::*, frame::*, inspect::*, jobs::*, members::*, namespaces::*, problem::*, read::*,
@@ -105,6 +107,8 @@ calls! {
     PauseJob(PauseJob) -> Done, write [composite], deadline_ms;
     /// Answered by `shards`.
     Shards(GetShards) -> Shards, read [composite];
+    /// Answered by `done`. It changes no lease, and needs no leader.
+    Stuck(ReportStuck) -> Done, read;
 }
 
 replies! {

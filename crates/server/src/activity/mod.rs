@@ -7,6 +7,7 @@
 //! grant ─▶ Grants ─▶ its end ─┬─ a lock's ──▲
 //!                             └─ a standby's ─▶ Elections
 //! a value `failing: …` ─▶ FailingLeaders ───────────▲
+//! the call `stuck` ─▶ StuckReports
 //! ```
 //!
 //! All of it is in memory, has a fixed limit, and affects no decision about a lease. Times are
@@ -22,6 +23,7 @@ mod grants;
 mod mutex;
 mod report;
 mod rows;
+mod stuck_work;
 #[cfg(test)]
 mod tests;
 mod viewer;
@@ -44,6 +46,8 @@ pub(crate) use grants::Purpose;
 use mutex::locked;
 pub use report::{ActivityReport, ApplicationActivity};
 use rows::Rows;
+use stuck_work::StuckReports;
+pub use stuck_work::StuckWork;
 pub(crate) use viewer::Viewer;
 
 /// The activity at one member.
@@ -53,6 +57,7 @@ pub(crate) struct Activity {
     pub(crate) grants: Grants,
     pub(crate) elections: Elections,
     pub(crate) failing_leaders: FailingLeaders,
+    pub(crate) stuck: StuckReports,
     /// When [`Activity::is_upkeep_due`] last returned true.
     upkeep_ms: Mutex<u64>,
 }
@@ -109,12 +114,14 @@ impl Activity {
     pub(crate) fn report(&self, viewer: &Viewer, now_ms: u64) -> ActivityReport {
         let elections = self.elections.unstable().into_iter();
         let leaders = self.failing_leaders.list().into_iter();
+        let stuck = self.stuck.list(now_ms).into_iter();
         ActivityReport {
             now_ms,
             bounds_ms: BOUNDS_MS.to_vec(),
             applications: self.rows.report(viewer),
             unstable_elections: elections.filter(|it| viewer.selects_election(it)).collect(),
             failing_leaders: leaders.filter(|it| viewer.selects_lease(&it.namespace, &it.name)).collect(),
+            stuck_work: stuck.filter(|it| viewer.selects_lease(&it.namespace, &it.name)).collect(),
             troubled_shards: Vec::new(),
             silent_members: Vec::new(),
         }

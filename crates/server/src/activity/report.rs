@@ -11,6 +11,7 @@ use super::clients::{self, ClientVersion};
 use super::elections::UnstableElection;
 use super::failing_leaders::FailingLeader;
 use super::figures::{Episode, Figures, HOUR_MS, Hour, Refusal};
+use super::stuck_work::StuckWork;
 use crate::shards::TroubledShards;
 
 /// A denied application is refused after this time without an accepted call. The alert
@@ -28,9 +29,12 @@ pub struct ActivityReport {
     pub applications: Vec<ApplicationActivity>,
     /// The elections whose leaders keep stopping.
     pub unstable_elections: Vec<UnstableElection>,
-    /// The leaders that report a problem, such as a call that hangs.
+    /// The leaders that report a problem in their value.
     #[serde(default)]
     pub failing_leaders: Vec<FailingLeader>,
+    /// The work that clients have reported as stuck in the last minute.
+    #[serde(default)]
+    pub stuck_work: Vec<StuckWork>,
     /// The pools of shards that need attention.
     #[serde(default)]
     pub troubled_shards: Vec<TroubledShards>,
@@ -81,7 +85,9 @@ impl ActivityReport {
         let mut elections = std::mem::take(&mut self.unstable_elections);
         let mut leaders = std::mem::take(&mut self.failing_leaders);
         let mut pools = std::mem::take(&mut self.troubled_shards);
+        let mut stuck = std::mem::take(&mut self.stuck_work);
         for other in others {
+            stuck.extend(other.stuck_work);
             pools.extend(other.troubled_shards);
             leaders.extend(other.failing_leaders);
             rows.extend(other.applications);
@@ -107,6 +113,14 @@ impl ActivityReport {
         });
         let lease_of = |it: &FailingLeader| (it.namespace.clone(), it.name.clone());
         self.failing_leaders = merge_by(leaders, lease_of, |_, _| {});
+        let grant_of = |it: &StuckWork| (it.namespace.clone(), it.name.clone(), it.token.clone());
+        self.stuck_work = merge_by(stuck, grant_of, |own, other| {
+            // The client has moved to the member whose reports began later.
+            if other.since_ms > own.since_ms {
+                own.reason = other.reason;
+            }
+            own.since_ms = own.since_ms.min(other.since_ms);
+        });
         let pool_of = |it: &TroubledShards| (it.namespace.clone(), it.name.clone());
         self.troubled_shards = merge_by(pools, pool_of, |own, other| {
             own.last_poll_ms = own.last_poll_ms.max(other.last_poll_ms);

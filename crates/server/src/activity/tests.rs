@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use api::calls::StuckReason;
 use api::wire::Code;
-use lease::{Key, Name, Namespace, Time, Token};
+use lease::{Holder, Key, Name, Namespace, Time, Token};
 
 use super::figures::HOUR_MS;
 use super::rows::ROWS_MAX;
@@ -292,4 +293,40 @@ fn notes_are_limited_for_each_application_and_swept() {
     assert_eq!(swept, (1..=10_000).chain([20_000, 20_001]).collect::<Vec<_>>());
     note(30_000, "many");
     assert!(activity.grants.take(Token::from_u64(30_000)).is_some());
+}
+
+fn report_stuck(activity: &Activity, counter: u32, reason: StuckReason, now_ms: u64) {
+    let holder = Holder::parse("pod-1").unwrap();
+    activity.stuck.record(key("billing/a"), Token::new(0, counter), holder, reason, now_ms);
+}
+
+#[test]
+fn stuck_work_is_limited_and_lasts_a_minute_after_its_last_report() {
+    let activity = Activity::default();
+    for counter in 1..=1_001 {
+        report_stuck(&activity, counter, StuckReason::IgnoresStop, START_MS);
+    }
+    report_stuck(&activity, 7, StuckReason::OutlivedLease, START_MS + 20_000);
+    let listed = |after_ms: u64| activity.report(&Viewer::default(), START_MS + after_ms).stuck_work;
+    assert_eq!(listed(59_999).len(), 1_000);
+    let [work] = &listed(MINUTE_MS)[..] else { panic!("only one report was repeated") };
+    assert_eq!((work.token.as_str(), work.reason), ("7", StuckReason::OutlivedLease));
+    assert_eq!(work.since_ms, START_MS);
+    assert!(listed(80_000).is_empty());
+}
+
+#[test]
+fn stuck_work_is_merged_over_members_of_any_version() {
+    let members = [Activity::default(), Activity::default()];
+    report_stuck(&members[0], 7, StuckReason::IgnoresStop, START_MS);
+    report_stuck(&members[1], 7, StuckReason::OutlivedLease, START_MS + 20_000);
+    let reports = members.map(|member| member.report(&Viewer::default(), START_MS + 30_000));
+    let mut old = serde_json::json!(ActivityReport::default());
+    old.as_object_mut().unwrap().remove("stuck_work");
+    for [own, other] in [[0, 1], [1, 0]] {
+        let others = vec![reports[other].clone(), serde_json::from_value(old.clone()).unwrap()];
+        let merged = reports[own].clone().merged(others, false);
+        let [work] = &merged.stuck_work[..] else { panic!("{merged:?}") };
+        assert_eq!((work.reason, work.since_ms), (StuckReason::OutlivedLease, START_MS));
+    }
 }

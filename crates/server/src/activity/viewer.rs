@@ -41,7 +41,7 @@ impl Viewer {
             && self.own.as_ref().is_none_or(|(_, own)| *own == election.application)
     }
 
-    /// A pool or a failing leader belongs to the application under whose name it is.
+    /// A pool, a failing leader or stuck work belongs to the application under whose name it is.
     pub(crate) fn selects_lease(&self, namespace: &str, name: &str) -> bool {
         self.sees_lease(namespace, name) && self.name.as_ref().is_none_or(|wanted| is_under(wanted, name))
     }

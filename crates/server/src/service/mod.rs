@@ -325,6 +325,10 @@ impl Service {
             Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
             Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
             Call::ResumeGrants(resume) => self.propose(caller, prepare::resume_grants(&resume), responder),
+            Call::Stuck(report) => match self.record_stuck(&report) {
+                Ok(()) => responder.respond(CallResult::Reply(Reply::Done)),
+                Err(problem) => responder.reject(problem),
+            },
             Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
             Call::Wait(_)
             | Call::Acquire(_)

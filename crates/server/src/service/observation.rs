@@ -190,6 +190,7 @@ impl Service {
             return;
         }
         activity.rows.run_upkeep(now_ms);
+        activity.stuck.sweep(now_ms);
         self.shards.run_upkeep(now_ms, |pool, slots| self.slots_of(pool, slots));
         activity.grants.sweep(|notes| {
             self.map_in_table(notes, |table, now, &(token, since)| {

@@ -45,6 +45,7 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Search(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
         Call::Report(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
         Call::ReportAttempt(it) => (Operation::Extend, lease(&it.report.namespace, &it.report.name, None)),
+        Call::Stuck(it) => (Operation::Extend, lease(&it.namespace, &it.name, Some(&it.holder))),
         Call::Plan(it) | Call::MayStart(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::RegisterJob(it) => (Operation::RegisterJob, lease(&it.namespace, &it.name, None)),
         Call::RunJob(it) => (Operation::RunJob, lease(&it.namespace, &it.name, None)),

@@ -105,6 +105,11 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
         );
         put("claim", Some(holder), ("POST /v1/acquire".to_owned(), Some(claim.clone())), "acquire", claim);
     }
+    for holder in ["mysql/0", "mysql/1"] {
+        // The token is invalid, so an authorized report fails too.
+        let stuck = with(json!({"holder": holder, "token": "0", "reason": "ignores_stop"}));
+        put("hold", Some(holder), ("POST /v1/stuck".to_owned(), Some(stuck.clone())), "stuck", stuck);
+    }
     let schedule = with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 0, "started_ms": 0}));
     let line = format!("GET /v1/schedule?{query}&cron=@daily&zone=UTC&now_ms=0&started_ms=0");
     for (call, path) in [("schedule", "schedule"), ("plan", "jobs/plan"), ("may_start", "jobs/may-start")] {

@@ -1,11 +1,13 @@
-//! The HTTP handler for the activity of applications.
+//! The HTTP handlers for the activity of applications.
 
+use api::calls::{Call, ReportStuck};
 use api::wire::ErrorBody;
 use axum::http::Uri;
 use axum::response::Response;
 use serde::Deserialize;
 
-use super::respond::read_query;
+use super::body::Body;
+use super::respond::{answer, read_query};
 use crate::activity::ActivityReport;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::{json_or_problem, problem};
@@ -38,4 +40,19 @@ pub(super) async fn activity(context: RequestContext, uri: Uri) -> Response {
         }
         Err(error) => problem(error),
     }
+}
+
+/// Report work that does not end, so that `/v1/activity` shows it.
+///
+/// The member keeps the report in memory for 60 s. This needs the right to extend the lease, and no
+/// leader.
+#[utoipa::path(
+    post, path = "/v1/stuck", tag = "leases", request_body = ReportStuck,
+    responses(
+        (status = 204, description = "The member has received the report"),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+    )
+)]
+pub(super) async fn stuck(context: RequestContext, Body(report): Body<ReportStuck>) -> Response {
+    answer(&context, Call::Stuck(report)).await
 }

@@ -42,7 +42,7 @@ pub(crate) async fn not_found(uri: Uri) -> Response {
 pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
     let takes = match uri.path() {
         "/v1/claim" | "/v1/extend" | "/v1/release" | "/v1/acquire" | "/v1/transfer" | "/v1/revoke"
-        | "/v1/pin" | "/v1/unpin" | "/v1/upgrade" | "/v1/resume-grants" | "/v1/report"
+        | "/v1/pin" | "/v1/unpin" | "/v1/upgrade" | "/v1/resume-grants" | "/v1/report" | "/v1/stuck"
         | "/v1/jobs/forget" => Method::POST,
         _ => Method::GET,
     };

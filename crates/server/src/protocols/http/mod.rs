@@ -62,6 +62,7 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/revoke", post(leases::revoke))
         .route("/v1/pin", post(leases::pin))
         .route("/v1/unpin", post(leases::unpin))
+        .route("/v1/stuck", post(activity::stuck))
         .route("/v1/report", post(jobs::report))
         .route("/v1/jobs/forget", post(jobs::forget_job))
         .route("/v1/jobs/register", post(jobs::register_job))

@@ -43,6 +43,7 @@ use crate::protocols::session;
         jobs::schedule, jobs::report, jobs::jobs, jobs::forget_job, jobs::plan, jobs::may_start,
         jobs::job_records, jobs::register_job, jobs::report_attempt, jobs::run_job, jobs::pause_job,
         invitations::list, invitations::change, invitations::join, activity::activity, inspect::shards,
+        activity::stuck,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

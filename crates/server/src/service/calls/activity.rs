@@ -1,5 +1,6 @@
-//! Reads the activity of applications at all members.
+//! Reads the activity of applications at all members, and records stuck work.
 
+use api::calls::ReportStuck;
 use api::wire::Problem;
 use futures_util::future::join_all;
 use lease::Role;
@@ -55,6 +56,15 @@ impl Service {
             application.figures.refused_schedule.take_if(|refusal| self.is_repaired(refusal));
         }
         report
+    }
+
+    /// Keeps a report of stuck work at this member. The caller must have been authorized.
+    pub(in crate::service) fn record_stuck(&self, report: &ReportStuck) -> Result<(), Problem> {
+        let key = parse::key(&report.namespace, &report.name)?;
+        let holder = parse::holder(&report.holder)?;
+        let token = parse::token(report.token)?;
+        self.access_control.activity.stuck.record(key, token, holder, report.reason, wall_millis());
+        Ok(())
     }
 
     /// Whether the job has registered a schedule since the refusal. Accepted polls prove nothing,
