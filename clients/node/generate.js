@@ -12,6 +12,7 @@ const REQUESTS = [
   "Release",
   "Report",
   "ReportAttempt",
+  "ReportStuck",
   "Revoke",
   "RunJob",
   "Transfer",

@@ -8,7 +8,7 @@ await using client = await connect({ holder: process.argv[2] });
 for (;;) {
   try {
     await client.withLock("gpu", { slots: 3, ttlMs: 5000 }, async (lease) => {
-      for (let step = 0; step < 4 && lease.held; step++) {
+      for (let step = 0; step < 4 && !lease.signal.aborted; step++) {
         console.log(`${lease.holder} works on ${lease.name} with token ${lease.token}`);
         await sleep(500);
       }

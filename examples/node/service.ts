@@ -10,7 +10,7 @@ process.once("SIGTERM", () => shutdown.abort());
 try {
   await using client = open();
   const election = client.election("billing/leader");
-  const options = { ttlMs: 5000, restartAfterMs: 2000, signal: shutdown.signal };
+  const options = { ttlMs: 5000, signal: shutdown.signal };
   await election.lead(options, async ({ token, signal }) => {
     console.log(`leads with token ${token}`);
     await once(signal, "abort"); // The leader's work goes here, and stops with the signal.

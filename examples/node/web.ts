@@ -3,7 +3,6 @@
 
 import { type IncomingMessage, createServer } from "node:http";
 import { unescape } from "node:querystring";
-import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { type Lease, leaseName, open } from "tenure-client";
 
@@ -11,13 +10,9 @@ const database = new pg.Pool({ connectionString: process.env.DATABASE_URL, allow
 database.on("error", (error) => console.error(`an idle connection broke: ${error.message}`));
 
 const client = open();
-const election = client.election("billing/leader");
 
-async function sweep({ token, signal }: Lease): Promise<void> {
-  while (!signal.aborted) {
-    await database.query("INSERT INTO sweeps VALUES ($1)", [token]);
-    await sleep(1000);
-  }
+async function sweep({ token }: Lease): Promise<void> {
+  await database.query("INSERT INTO sweeps VALUES ($1)", [token]);
 }
 
 async function report({ token }: Lease, key: string): Promise<void> {
@@ -38,7 +33,7 @@ async function charge(account: string): Promise<number> {
 }
 
 async function route({ method, url = "" }: IncomingMessage): Promise<number> {
-  if (url === "/healthz") return election.health().healthy ? 200 : 503;
+  if (url === "/healthz") return client.health().healthy ? 200 : 503;
   const segment = /^\/charge\/([^?]*)/.exec(url)?.[1];
   // Unlike decodeURIComponent, unescape does not throw on a malformed escape.
   if (method === "POST" && segment !== undefined) return charge(unescape(segment));
@@ -53,7 +48,7 @@ server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
 // The client closes last, because the open requests still need their locks.
 process.once("SIGTERM", () => server.close(() => void client.close()));
 await Promise.all([
-  election.lead({ restartAfterMs: 2000 }, sweep),
+  client.election("billing/leader").lead({ everyMs: 1000 }, sweep),
   client.schedule(
     "billing/report",
     { cron: "* * * * *", zone: "UTC", attempts: 4, retryAfterMs: 5000, finishWithinMs: 20_000 },

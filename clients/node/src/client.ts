@@ -26,9 +26,17 @@ import type {
   ScheduleOptions,
   ShardsOptions,
   WatchOptions,
+  WithLockOptions,
 } from "./options.js";
-import type { OccurrenceResult } from "./results.js";
-import { checkCallback, checkKeys, parseName, parseTerms } from "./settings/arguments.js";
+import type { ClientHealth, OccurrenceResult } from "./results.js";
+import {
+  type Terms,
+  checkCallback,
+  checkKeys,
+  parseName,
+  parseTerms,
+  parseWorkTerms,
+} from "./settings/arguments.js";
 import { configure } from "./settings/config.js";
 
 /** Returns a client once a member has responded. */
@@ -64,7 +72,9 @@ export class Client implements AsyncDisposable {
    * Prefer `withLock`, unless the lease must outlive one function.
    */
   lock(name: string, options: LockOptions = {}): Promise<Lease> {
-    return this.session.call(async () => new HeldLease(await this.take(name, options)));
+    return this.session.call(
+      async () => new HeldLease(await this.take(name, parseTerms(options, "slots"))),
+    );
   }
 
   /** Takes a lease if it is free. Otherwise returns null. */
@@ -73,21 +83,21 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Locks a lease, runs `work`, and releases the lease. Rejects with the error of `work`, or else
-   * with a `LeaseLostError` if the lease was lost. `isNotAcquired` and `isBusy` recognize a failure
-   * to take the lease.
+   * Locks a lease, runs `work`, and releases the lease. `lease.signal` aborts at a revoke, at the
+   * stop margin, and at a loss. The call then rejects with a `LeaseLostError`, unless `work` throws
+   * an error of its own. `isNotAcquired` and `isBusy` recognize a failure to take the lease.
    *
    * `close()` aborts `lease.signal`, and keeps the lease while `work` runs. A work that has read
    * `lease.signal` or `lease.ending` may have stopped early, so the call then rejects too.
    */
   withLock<T>(
     name: string,
-    ...args: [work: Work<T>] | [options: LockOptions, work: Work<T>]
+    ...args: [work: Work<T>] | [options: WithLockOptions, work: Work<T>]
   ): Promise<T> {
     const [options, work] = args.length === 1 ? [{}, args[0]] : args;
     return this.session.call(async () => {
       checkCallback(work);
-      return runUnder(this.session, () => this.take(name, options), work);
+      return runUnder(this.session, () => this.take(name, parseWorkTerms(options, "slots")), work);
     });
   }
 
@@ -110,7 +120,7 @@ export class Client implements AsyncDisposable {
 
   /**
    * Runs a job on a schedule, for a service's whole life. Each occurrence runs on one of the callers,
-   * as with `onceFor`. The default stop margin is a fifth of the ttl.
+   * as with `onceFor`.
    *
    * `options.signal` and `close()` shut it down: it aborts `lease.signal`, waits for the job,
    * releases, and resolves. After a failed run or an outage, it warns and continues. It rejects only
@@ -150,7 +160,7 @@ export class Client implements AsyncDisposable {
    * It aborts `shard.signal` after a loss or a revoke, and when the shard must move to another
    * worker. The shard moves only after its work has ended. If the work throws or returns by itself,
    * the call warns, and starts it again under the same grant. While the work keeps failing, the
-   * lease's value shows the type of its error.
+   * lease's value shows the type of its error. With `everyMs`, the work is expected to return.
    *
    * `options.signal` and `close()` shut it down: it aborts all work, releases each shard when its
    * work has ended, and resolves. It rejects only with errors that waiting cannot cure.
@@ -162,6 +172,18 @@ export class Client implements AsyncDisposable {
   /** Creates a candidate or observer in the election for a lease. */
   election(name: string): Election {
     return new Election(this.session, parseName("name", name));
+  }
+
+  /**
+   * Reports on all work of this client for a liveness probe, without a request. The client is
+   * healthy while the cluster is down, because a restart would not help.
+   */
+  health(): ClientHealth {
+    const { stuckWork } = this.session;
+    const [fault] = stuckWork.values();
+    if (fault === undefined) return { healthy: true, reason: "no work is stuck" };
+    const others = stuckWork.size > 1 ? ` (and ${stuckWork.size - 1} more)` : "";
+    return { healthy: false, reason: fault + others };
   }
 
   /** Reads a lease. A lease that was never claimed is free. */
@@ -246,7 +268,8 @@ export class Client implements AsyncDisposable {
    * work ends, so that no successor overlaps it. Calls that `close` has ended reject only after it
    * has returned, so an unhandled rejection cannot prevent a release.
    *
-   * A running job with `finishWithinMs` is cancelled, and waited for, that much later.
+   * A running job with `finishWithinMs` is cancelled, and waited for, that much later. For a
+   * running call with `everyMs`, that time is 3 s.
    */
   close(): Promise<void> {
     return this.session.close();
@@ -256,9 +279,9 @@ export class Client implements AsyncDisposable {
     return this.close();
   }
 
-  private take(name: string, options: LockOptions): Promise<Keeper> {
-    return lock(this.session, parseName("name", name), parseTerms(options, "slots")).catch(
-      (error: unknown) => throwNotAcquired(error, options.signal),
+  private take(name: string, terms: Terms): Promise<Keeper> {
+    return lock(this.session, parseName("name", name), terms).catch((error: unknown) =>
+      throwNotAcquired(error, terms.signal),
     );
   }
 

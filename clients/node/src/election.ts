@@ -25,13 +25,13 @@ export class Election {
   ) {}
 
   /**
-   * Leads for a service's whole life. It campaigns, and runs `work` in each term. After a loss or a
-   * revoke, it aborts `lease.signal`, waits for the work to end, and campaigns again.
+   * Leads for a service's whole life. It campaigns, and runs `work` in each term. At a revoke, the
+   * stop margin or a loss, it aborts `lease.signal`, waits for the work to end, and campaigns again.
+   * If the work fails, it logs the error, releases, and campaigns again after `restartAfterMs`.
    *
    * `options.signal` and `client.close()` shut it down: it aborts `lease.signal`, waits for the
-   * work, releases, and returns undefined. If the work ends by itself, the call releases, and has
-   * the outcome of the work; with `restartAfterMs`, it campaigns again after a failure. Otherwise
-   * it rejects only with errors that waiting cannot cure.
+   * work, releases, and returns undefined. If a work without `everyMs` returns by itself, the call
+   * releases, and returns that result. It rejects only with errors that waiting cannot cure.
    */
   lead<T>(
     ...args: [work: Work<T>] | [options: LeadOptions, work: Work<T>]

@@ -22,6 +22,7 @@ export type {
   LeadOptions,
   LeaseOptions,
   LockOptions,
+  Logger,
   OccurrenceOptions,
   OnceForOptions,
   PageOptions,
@@ -29,6 +30,7 @@ export type {
   ScheduleOptions,
   ShardsOptions,
   WatchOptions,
+  WithLockOptions,
 } from "./options.js";
-export type { Health, Leader, OccurrenceResult } from "./results.js";
+export type { ClientHealth, Health, Leader, OccurrenceResult } from "./results.js";
 export { leaseName } from "./settings/naming.js";

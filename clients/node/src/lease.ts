@@ -25,9 +25,10 @@ export interface Lease extends AsyncDisposable {
   readonly slot: number | undefined;
   /**
    * Aborts when the lease can no longer be relied on. The reason is a `LeaseLostError`, or an
-   * `AbortError` after a release. `aborted` and `throwIfAborted()` read the clock. In a job and
-   * under `lead`, it also aborts while the lease is still held: with the signal of the call, on
-   * `close`, and at the stop margin. Under `lead`, a revoke aborts it too.
+   * `AbortError` after a release. `aborted` and `throwIfAborted()` read the clock.
+   *
+   * For the work of a leader, job, shard or `withLock`, it also aborts while the lease is still
+   * held: at a shutdown, a move, a revoke, a time limit, and the stop margin.
    */
   readonly signal: AbortSignal;
   /**

@@ -45,17 +45,29 @@ export interface LockOptions extends LeaseOptions {
   slots?: number;
 }
 
-export interface JobOptions extends LeaseOptions {
+/** The options of every call that takes work. */
+export interface WorkOptions {
+  /**
+   * The time that the work needs to stop. If no extend succeeds, `lease.signal` aborts this long
+   * before the lease is lost. Default: a fifth of the ttl. The maximum is half of the ttl.
+   */
+  stopMarginMs?: number;
+}
+
+export interface WithLockOptions extends LockOptions, WorkOptions {}
+
+export interface JobOptions extends LeaseOptions, WorkOptions {
   /**
    * Ends the wait, or cancels the job by aborting `lease.signal`. The run then does not count.
    * `AbortSignal.timeout` ends only the wait.
    */
   signal?: AbortSignal;
-  /**
-   * The time that the work needs to stop. If no extend succeeds, `lease.signal` aborts this long
-   * before the lease is lost. Default: 0, except in `schedule`. The maximum is half of the ttl.
-   */
-  stopMarginMs?: number;
+}
+
+/** Each message begins with a code, such as `[TENURE_LEASE_LOST]`. `console` is a logger. */
+export interface Logger {
+  warn(message: string): unknown;
+  error(message: string): unknown;
 }
 
 /** Paths of PEM files, which are read for each new connection. */
@@ -94,6 +106,8 @@ export interface ConnectOptions extends TlsFiles {
   secureContext?: SecureContext;
   /** Limits each call that does not wait for a lease. Default: 5,000. */
   requestTimeoutMs?: number;
+  /** Gets the client's log. Default: process warnings, which also appear on stderr. */
+  logger?: Logger;
 }
 
 /** With neither `name` nor `prefix`, the watch covers the whole namespace. */
@@ -104,28 +118,29 @@ export interface WatchOptions extends CallOptions {
   after: bigint;
 }
 
-export interface LeadOptions extends Omit<JobOptions, "timeoutMs" | "signal"> {
-  /** Shuts `lead` down. */
-  signal?: AbortSignal;
+/** The options that `lead` and `shards` share. */
+export interface TermOptions extends WorkOptions {
   /**
-   * If the work fails by itself, `lead` releases the lease, pauses this long, and campaigns again.
-   * By default, `lead` rejects with the work's error.
+   * Calls the work again and again, with this pause between two calls. At a shutdown or a move, a
+   * running call gets 3 s to finish before `lease.signal` aborts. A revoke and the stop margin
+   * abort it at once.
+   */
+  everyMs?: number;
+  /**
+   * The pause after a failure of the work. A leader releases its lease first, and then campaigns
+   * again. A shard keeps its lease. Default: 5,000.
    */
   restartAfterMs?: number;
+  /** Shuts the call down. */
+  signal?: AbortSignal;
 }
 
-export interface ShardsOptions extends Pick<LeaseOptions, "ttlMs" | "holder" | "independent"> {
+export interface LeadOptions extends TermOptions, Omit<LeaseOptions, "timeoutMs" | "signal"> {}
+
+export interface ShardsOptions
+  extends TermOptions, Pick<LeaseOptions, "ttlMs" | "holder" | "independent"> {
   /** The number of shards: 1 to 1,024. All workers need the same count. */
   count: number;
-  /** The pause before a work that has failed or returned starts again. Default: 5,000. */
-  restartAfterMs?: number;
-  /**
-   * The time that the work needs to stop. If no extend succeeds, `lease.signal` aborts this long
-   * before the shard is lost. Default: a fifth of the ttl. The maximum is half of the ttl.
-   */
-  stopMarginMs?: number;
-  /** Shuts `shards` down. */
-  signal?: AbortSignal;
 }
 
 export interface OccurrenceOptions extends JobOptions {

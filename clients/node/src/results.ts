@@ -1,4 +1,4 @@
-// The results of the calls for elections and jobs.
+// The results of the calls for elections, jobs and health.
 
 export interface Leader {
   holder: string;
@@ -6,15 +6,21 @@ export interface Leader {
   value: string;
 }
 
-export interface Health {
-  /** False if `lead` has failed, or if the work still runs one ttl after its lease was lost. */
+export interface ClientHealth {
+  /** False while any work is stuck: it ignores a stop for a minute, or outlives its lease by 1 s. */
+  healthy: boolean;
+  /** The state in words, for people. */
+  reason: string;
+}
+
+/** The health of an election. */
+export interface Health extends ClientHealth {
+  /** False if `lead` has failed, or while its work is stuck. */
   healthy: boolean;
   /** Whether the work runs, and its lease is held. */
   leading: boolean;
   /** Whether the client is in contact with a member: false from a failure to the next response. */
   connected?: boolean;
-  /** The state in words, for people. */
-  reason: string;
 }
 
 /** If the occurrence was already done, `doneBy` recorded its run `doneAgoMs` ago. */

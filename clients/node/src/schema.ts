@@ -828,6 +828,22 @@ export interface components {
             /** @description The start or the end. */
             report: components["schemas"]["Report"];
         };
+        /** @description Report work that does not end. Repeat this every 20 s while it lasts. */
+        ReportStuck: {
+            /** @description The holder's name. */
+            holder: string;
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace?: string;
+            /** @description Why the work is stuck. */
+            reason: components["schemas"]["StuckReason"];
+            /**
+             * @description The token of the work's grant, which may have ended.
+             * @example 41
+             */
+            token: bigint;
+        };
         /** @description A request to run a job now. */
         RequestedRun: {
             /**
@@ -1034,6 +1050,12 @@ export interface components {
              */
             wait_ms: number;
         };
+        /**
+         * @description Why work is stuck: it still runs a second after the loss of its lease (`outlived_lease`) or a
+         *     minute after a stop (`ignores_stop`), or one of its repeated calls is slow (`slow_call`).
+         * @enum {string}
+         */
+        StuckReason: "outlived_lease" | "ignores_stop" | "slow_call";
         /**
          * @description Transfer a lease to another holder in one step. The caller must stop acting as the holder before
          *     it sends this request.

@@ -1,4 +1,4 @@
-// The test kit, `tenure-client/testing`: a real temporary server, and a fake lease.
+// The test kit, `tenure-client/testing`: a real temporary server, and fake leases.
 
 /// <reference lib="esnext.disposable" preserve="true" />
 
@@ -15,7 +15,7 @@ import { attach, attachError } from "./testing/attach.js";
 import { type FiredRun, fire } from "./testing/fire.js";
 import { launch, packagedServer } from "./testing/launch.js";
 
-export { FakeLease } from "./testing/fake-lease.js";
+export { FakeLease, FakeShard } from "./testing/fake-lease.js";
 export type { FiredRun };
 
 const SECURITY_VARIABLES = [
@@ -29,7 +29,10 @@ const SECURITY_VARIABLES = [
 ];
 
 /** The options of a test server's clients. Of the variables, they read only `TENURE_NAMESPACE`. */
-export type TestClientOptions = Pick<ConnectOptions, "namespace" | "holder" | "requestTimeoutMs">;
+export type TestClientOptions = Pick<
+  ConnectOptions,
+  "namespace" | "holder" | "requestTimeoutMs" | "logger"
+>;
 
 /** A `tenure test-server`. Its holders extend every 100 ms, and so notice a loss at once. */
 export interface TestServer extends AsyncDisposable {

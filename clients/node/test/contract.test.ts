@@ -3,8 +3,16 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, describe, it } from "node:test";
-import { LeaseLostError, UnavailableError, UsageError, connect, open } from "tenure-client";
-import { FakeLease, startServer } from "tenure-client/testing";
+import {
+  LeaseLostError,
+  type ScheduledJob,
+  type Shard,
+  UnavailableError,
+  UsageError,
+  connect,
+  open,
+} from "tenure-client";
+import { FakeLease, FakeShard, startServer } from "tenure-client/testing";
 import { Operator, fakeMember } from "./network.js";
 import { BINARY, LONG, PATIENCE, startSecured, tenure, until } from "./servers.js";
 
@@ -134,9 +142,17 @@ describe("the contract", { timeout: 3 * PATIENCE }, () => {
   it("a fake lease is revoked and lost", async () => {
     const lease = new FakeLease();
     lease.revoke();
-    assert(lease.ending.aborted && lease.held);
+    assert(lease.ending.aborted && lease.signal.aborted && lease.held);
+    await lease.setValue("stopping");
     lease.lose();
     assert(!lease.held);
     await assert.rejects(lease.release(), LeaseLostError);
+  });
+
+  it("fakes stand for a shard and for a scheduled run", () => {
+    const relay = ({ name, slot }: Shard): string => `${name} ${slot + 1}`;
+    assert.equal(relay(new FakeShard({ slot: 3 })), "shards/3 4");
+    const report: ScheduledJob = ({ token }, key, at) => `${token} ${key} ${at.getTime()}`;
+    assert.equal(report(new FakeLease(), "k", new Date(5)), "1 k 5");
   });
 });

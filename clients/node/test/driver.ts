@@ -27,7 +27,7 @@ interface Request {
   guard: number;
   name: string;
   names: string[];
-  call: number;
+  call?: number;
   holder?: string;
   prefix: string;
   token: string;
@@ -35,6 +35,7 @@ interface Request {
   why?: string;
   now?: boolean;
   fail?: boolean;
+  returns?: boolean;
   fail_slot?: number;
   to: string;
   after: string;
@@ -141,6 +142,7 @@ function startJob(request: Request, options: LeaseOptions): Promise<object> {
   });
 }
 
+/** JavaScript has no panic besides an exception, so this ignores the field `panic`. */
 function start({ id, fail }: Request, lease: Lease): void {
   emit(id, { started: String(lease.token) });
   if (fail) throw WORK_FAILED;
@@ -148,7 +150,7 @@ function start({ id, fail }: Request, lease: Lease): void {
 
 async function work(request: Request, lease: Lease): Promise<void> {
   start(request, lease);
-  await linger(request, lease);
+  if (!request.returns) await linger(request, lease);
 }
 
 /** Runs `count` workers at once, each with its own lease, and reports how each one ends. */
@@ -203,8 +205,7 @@ async function runSchedule(request: Request): Promise<object> {
 async function lead(request: Request, election: Election): Promise<object> {
   const { holder, value, restart_after_ms: restartAfterMs } = request;
   const options = { holder, value, ttlMs: request.ttl_ms, ...stopOptions(request) };
-  const restart = restartAfterMs === undefined ? {} : { restartAfterMs };
-  await election.lead({ ...options, ...restart }, (lease) => work(request, lease));
+  await election.lead({ ...options, restartAfterMs }, (lease) => work(request, lease));
   return {};
 }
 
@@ -247,10 +248,10 @@ async function handleElection(request: Request, options: LeaseOptions): Promise<
     case "lead":
       return lead(request, candidate());
     case "stop":
-      shutdowns.get(request.call)!.abort(STOPPED);
+      shutdowns.get(request.call!)!.abort(STOPPED);
       return {};
     case "health":
-      return elections.get(request.call)!.health();
+      return (request.call === undefined ? client : elections.get(request.call)!).health();
     default:
       return { error: "unsupported" };
   }

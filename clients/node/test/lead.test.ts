@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, describe } from "node:test";
-import { type Election, type Lease, type LeadOptions, UsageError, connect } from "tenure-client";
+import {
+  type Client,
+  type Election,
+  type Lease,
+  type LeadOptions,
+  UsageError,
+  connect,
+} from "tenure-client";
 import { LONG, start, testsOn, until } from "./servers.js";
 
 const servers = await start(1);
@@ -40,6 +47,16 @@ class Service {
     const { healthy, leading } = this.election.health();
     return [healthy, leading];
   }
+}
+
+/** The values that were set in the first term of "a" after a revision. */
+async function valuesOfTerm(client: Client, after: bigint): Promise<unknown[]> {
+  const values = [];
+  for await (const event of client.watch({ name: "a", after })) {
+    if ("ended" in event) break;
+    if ("valued" in event) values.push(event.valued.value);
+  }
+  return values;
 }
 
 describe("lead", { concurrency: true }, () => {
@@ -104,32 +121,45 @@ describe("lead", { concurrency: true }, () => {
     await Promise.all([prompt.result, stuck.result, follower.result]);
   });
 
-  test("a work that ends by itself ends the call", async (client) => {
+  test("a work that returns ends the call", async (client) => {
     const election = client.election("a");
     assert.equal(await election.lead(LONG, () => 7), 7);
-    await assert.rejects(
-      election.lead(LONG, () => BigInt("x")),
-      SyntaxError,
-    );
-    assert(!election.health().healthy);
     assert.equal((await client.get("a")).held, undefined);
     await assert.rejects(
       election.lead({ ttlMs: 500 }, () => {}),
       { code: "bad_ttl" },
     );
+    assert(!election.health().healthy);
+  });
+
+  test("a work that fails starts again, and leaves the type of its error", async (client) => {
+    const { revision } = await client.get("a");
+    let terms = 0;
+    const result = await client.election("a").lead(LONG, () => BigInt(++terms > 1 ? 7 : "secret"));
+    assert.equal(result, 7n);
+    assert.deepEqual(await valuesOfTerm(client, revision), ["failing: SyntaxError"]);
+  });
+
+  test("a failure leaves the program's own value", async (client) => {
+    const { revision } = await client.get("a");
+    let terms = 0;
+    await client.election("a").lead({ ...LONG, restartAfterMs: 0 }, async (lease) => {
+      await lease.setValue("own");
+      assert(++terms > 1);
+    });
+    assert.deepEqual(await valuesOfTerm(client, revision), ["own"]);
   });
 
   test("a work that releases its lease ends the call, except after a revoke", async (client) => {
     let terms = 0;
     const result = client.election("a").lead(LONG, async (lease) => {
-      if (++terms === 3) return "a third term";
       await using held = lease;
-      if (terms === 2) throw new RangeError("broken");
+      if (++terms > 1) return terms;
       await client.revoke("a", held.token);
       await until(() => held.ending.aborted);
       return "the revoked term";
     });
-    await assert.rejects(result, RangeError);
+    assert.equal(await result, 2);
   });
 
   test("proclaim and resign act on the current term", async (client) => {

@@ -56,7 +56,6 @@ describe("isBusy and isNotAcquired", { concurrency: true }, () => {
     const held = { name: "RefusedError", code: "held" };
     await rejects(client.withLock("a", LONG, work), held, NEITHER);
     await rejects(client.onceFor("b", { ...LONG, key: "1" }, work), held, NEITHER);
-    await rejects(client.election("c").lead(LONG, work), held, NEITHER);
   });
 
   test("a loss is neither", async (client, namespace) => {

@@ -124,7 +124,13 @@ describe("shards", { concurrency: true }, () => {
   });
 
   test("wrong options are rejected", async (client) => {
-    for (const wrong of [{ count: 1.5 }, { value: "v" }, { slots: 1 }, { restartAfterMs: -1 }])
+    for (const wrong of [
+      { count: 1.5 },
+      { value: "v" },
+      { slots: 1 },
+      { restartAfterMs: -1 },
+      { everyMs: -1 },
+    ])
       await assert.rejects(
         client.shards("a", { count: 1, ...wrong }, () => {}),
         UsageError,

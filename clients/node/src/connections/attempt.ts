@@ -204,6 +204,7 @@ export class Attempt {
 
   #bodyOf({ path, body }: Command, cluster: Cluster): Command["body"] {
     const { deadline, waitEnd = Infinity, standby } = this.request;
+    if (path === "/v1/stuck") return body; // It needs no leader, and so has no deadline.
     if (path === "/v1/acquire") {
       const isPool = Boolean(body.slots);
       const direct = !isPool || cluster.allowsDirectSlots;

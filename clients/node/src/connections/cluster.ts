@@ -7,8 +7,8 @@ import {
   CONNECT_TIMEOUT,
   OUTAGE_WARNING_INTERVAL,
 } from "../runtime/limits.js";
+import type { Log } from "../runtime/log.js";
 import { Scope } from "../runtime/scope.js";
-import { warn } from "../runtime/warnings.js";
 import { checkIsolation } from "../settings/isolation.js";
 import { Greeter } from "./greeter.js";
 import { ResponseTimes } from "./hedge.js";
@@ -48,6 +48,7 @@ export class Cluster {
   /** `isImplicit` means that the program has not named the endpoints. */
   constructor(
     readonly roster: Roster,
+    private readonly log: Log,
     private readonly isImplicit: boolean,
     private readonly implicitNamespace?: string,
   ) {
@@ -105,7 +106,7 @@ export class Cluster {
   reportOutage(cause: string): void {
     if (now() < this.#quietUntil) return;
     this.#quietUntil = now() + OUTAGE_WARNING_INTERVAL;
-    warn("TENURE_UNREACHABLE", `the cluster does not respond; still trying: ${cause}`);
+    this.log.warn("TENURE_UNREACHABLE", `the cluster does not respond; still trying: ${cause}`);
   }
 
   /** Moves on to the next address or member, unless another call has already done so. */
@@ -185,7 +186,10 @@ export class Cluster {
       "list only members of one cluster, and connect again after a restore";
     if (this.#foreign.get(member) !== cluster) {
       this.#foreign.set(member, cluster);
-      warn("TENURE_OTHER_CLUSTER", `ignoring endpoint ${member.endpoint.text}: ${message}`);
+      this.log.warn(
+        "TENURE_OTHER_CLUSTER",
+        `ignoring endpoint ${member.endpoint.text}: ${message}`,
+      );
     }
     throw new ForeignEndpoint(message, cluster);
   }

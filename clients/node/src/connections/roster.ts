@@ -1,6 +1,6 @@
 import { now } from "../runtime/clock.js";
 import { ENDPOINTS_AGE_MAX, HEARTBEAT_INTERVAL_MAX } from "../runtime/limits.js";
-import { warn } from "../runtime/warnings.js";
+import type { Log } from "../runtime/log.js";
 import type { MemberSource } from "../settings/config.js";
 import type { Endpoint } from "../settings/endpoints.js";
 import { Member } from "./member.js";
@@ -22,7 +22,10 @@ export class Roster {
   /** When a warning last reported the silence of each member. */
   readonly #reportedAt = new WeakMap<Member, number>();
 
-  constructor(private readonly source: MemberSource) {
+  constructor(
+    private readonly source: MemberSource,
+    private readonly log: Log,
+  ) {
     this.members = source.endpoints.map((endpoint) => this.#create(endpoint));
     this.current = this.members[0]!;
   }
@@ -62,7 +65,7 @@ export class Roster {
     this.#silent.add(member);
     this.#reportedAt.set(member, now());
     const remedy = this.members.length > 1 ? "trying another member" : "connecting again";
-    warn("TENURE_SILENT_MEMBER", `${member.endpoint.text} does not respond: ${remedy}`);
+    this.log.warn("TENURE_SILENT_MEMBER", `${member.endpoint.text} does not respond: ${remedy}`);
   }
 
   /** Takes the endpoints that the access file has now, unless a member serves. */

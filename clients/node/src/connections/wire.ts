@@ -14,10 +14,11 @@ export type Command =
   | { path: "/v1/jobs/run"; body: Schemas["RunJob"] }
   | { path: "/v1/release"; body: Schemas["Release"] }
   | { path: "/v1/revoke"; body: Schemas["Revoke"] }
+  | { path: "/v1/stuck"; body: Schemas["ReportStuck"] }
   | { path: "/v1/transfer"; body: Schemas["Transfer"] };
 
 export function hasEmptyResponse(path: string): boolean {
-  return ["/v1/jobs/report", "/v1/jobs/register"].includes(path);
+  return ["/v1/jobs/report", "/v1/jobs/register", "/v1/stuck"].includes(path);
 }
 
 export function encode(body: object): string {

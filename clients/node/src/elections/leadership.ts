@@ -2,6 +2,8 @@
 //
 //   campaign ──▶ work ── loss or revoke ──▶ cancel ──▶ work has ended ──▶ release ──▶ campaign
 //
+// A failure of the work also leads to the release, and then to a pause.
+//
 // One loop awaits each step, so two works never overlap, and no release precedes the end of a work.
 
 import type { Work } from "../lease.js";
@@ -11,17 +13,11 @@ import type { Session } from "../leases/session.js";
 import type { LeadOptions } from "../options.js";
 import type { Health } from "../results.js";
 import { now, sleepUntil } from "../runtime/clock.js";
-import { BACKOFF_MIN, PERIOD_MAX } from "../runtime/limits.js";
+import { BACKOFF_MIN } from "../runtime/limits.js";
 import { messageOf } from "../runtime/thrown.js";
-import {
-  type Terms,
-  checkCallback,
-  checkKeys,
-  checkRange,
-  parseTerms,
-} from "../settings/arguments.js";
+import { type Terms, checkCallback, checkKeys } from "../settings/arguments.js";
 import { keepTrying } from "./campaign.js";
-import { Term, endTerm } from "./term.js";
+import { TERM_OPTIONS, Term, endTerm, parseTermOptions } from "./term.js";
 
 /** One call of `lead`. */
 export class Leadership {
@@ -39,26 +35,21 @@ export class Leadership {
     if (!this.term)
       return this.#outcome ?? { healthy: true, leading: false, reason: "campaigning" };
     const { keeper, lease } = this.term;
-    if (lease.held)
-      return { healthy: true, leading: true, reason: `leading with token ${lease.token}` };
-    const overrun = Math.round(now() - keeper.endedAt);
-    return {
-      healthy: overrun < keeper.claimant.terms.ttlMs,
-      leading: false,
-      reason: `the work still runs ${overrun} ms after the end of its lease: it must stop when lease.signal aborts`,
-    };
+    const leading = lease.held;
+    const fault = this.session.stuckWork.get(keeper);
+    const state = leading ? `leading with token ${lease.token}` : "waiting for the work to end";
+    return { healthy: fault === undefined, leading, reason: fault ?? state };
   }
 
   async run<T>(options: LeadOptions, work: Work<T>): Promise<T | undefined> {
     try {
       checkCallback(work);
-      checkKeys(options, [...SERVICE_OPTIONS, "restartAfterMs"]);
-      if (options.restartAfterMs !== undefined)
-        checkRange("restartAfterMs", options.restartAfterMs, 0, PERIOD_MAX);
-      const terms = parseTerms(options, "stopMarginMs", "restartAfterMs");
-      const result = await untilShutdown(this.session, "lead", terms.signal, (signal) =>
-        this.#loop({ ...terms, signal, standby: true }, work, signal),
-      );
+      checkKeys(options, [...SERVICE_OPTIONS, ...TERM_OPTIONS]);
+      const terms = parseTermOptions(options);
+      const loop = (signal: AbortSignal): Promise<T | undefined> =>
+        this.#loop({ ...terms, signal }, work, signal);
+      const { signal, finishWithinMs } = terms;
+      const result = await untilShutdown(this.session, "lead", signal, loop, finishWithinMs);
       this.#outcome = { healthy: true, leading: false, reason: "lead has returned" };
       return result;
     } catch (error) {
@@ -79,11 +70,11 @@ export class Leadership {
       if (!keeper) return undefined;
       let pause = 0;
       try {
-        const end = await (this.term = new Term(keeper, shutdown)).run(work, { watches: true });
-        if (end.outcome === "returned") return end.result;
-        if (end.outcome === "failed") {
-          if (terms.restartAfterMs === undefined) throw end.error;
-          pause = terms.restartAfterMs;
+        const end = await (this.term = new Term(keeper, shutdown)).lead(work);
+        if (end.outcome === "failed") pause = terms.restartAfterMs!;
+        if (end.outcome === "returned") {
+          if (terms.everyMs === undefined) return end.result;
+          pause = terms.everyMs; // One of the calls has released the lease.
         }
       } finally {
         this.term = undefined;

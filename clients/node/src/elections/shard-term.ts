@@ -1,17 +1,11 @@
 import type { Shard } from "../lease.js";
-import { onAbort } from "../runtime/abort.js";
 import { now, sleepUntil } from "../runtime/clock.js";
-import { failureReason } from "../runtime/failure.js";
-import { BACKOFF_MIN, SHARD_RECOVERY, SHARD_RESTART_DEFAULT } from "../runtime/limits.js";
+import { BACKOFF_MIN, SHARD_RECOVERY } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
 import { traceOf } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
-import { Term } from "./term.js";
+import { Term, failureValue } from "./term.js";
 
 export type ShardWork = (shard: Shard) => unknown;
-
-/** The start of a shard's value while its work fails. The cluster counts such grants. */
-const FAILURE_PREFIX = "failing: ";
 
 /**
  * A term whose work starts again and again under the same grant. If a failure ended the term, a
@@ -27,7 +21,9 @@ export class ShardTerm extends Term {
 
   moveTo(holder: string): void {
     this.successor = holder;
-    this.cancel(new DOMException(`shard "${this.lease.name}" moves to "${holder}"`, "AbortError"));
+    this.stopping.abort(
+      new DOMException(`shard "${this.lease.name}" moves to "${holder}"`, "AbortError"),
+    );
   }
 
   /**
@@ -38,43 +34,43 @@ export class ShardTerm extends Term {
    */
   async serve(work: ShardWork, earlier: ShardTerm[], shutdown: AbortSignal): Promise<void> {
     using running = this.#running;
-    using listener = onAbort(this.lease.signal, () => void this.#warnIfSlow(running));
     for (const lost of earlier.splice(0)) {
       // The new grant may be the first sign of the loss.
       lost.keeper.notify({ code: "lost", message: "the grant has ended" });
       await sleepUntil(Infinity, lost.#running);
     }
-    const { outcome } = await this.run(() => this.#repeat(work), { watches: false });
+    const { outcome } = await this.run(() => this.#repeat(work));
     if (outcome === "cancelled") return;
     // A waiter gets the slot again at once. Its term waits for this one, so the work cannot spin.
-    warn("TENURE_SHARDS", `the work of shard "${this.lease.name}" has released its lease`);
+    const { log } = this.keeper.claimant.session;
+    log.warn("TENURE_SHARDS", `the work of shard "${this.lease.name}" has released its lease`);
     await sleepUntil(now() + this.#pause, shutdown);
   }
 
   get #pause(): number {
-    const { restartAfterMs = SHARD_RESTART_DEFAULT } = this.keeper.claimant.terms;
-    return Math.max(restartAfterMs, BACKOFF_MIN);
+    return Math.max(this.terms.restartAfterMs!, BACKOFF_MIN);
   }
 
   async #repeat(work: ShardWork): Promise<void> {
-    const { name, signal } = this.lease;
-    const pause = this.#pause;
-    const again = `and starts again in ${pause} ms`;
-    while (!signal.aborted) {
+    const { stopping } = this;
+    const { everyMs } = this.terms;
+    const { log } = this.keeper.claimant.session;
+    const subject = `the work of shard "${this.lease.name}"`;
+    const again = `and starts again in ${this.#pause} ms`;
+    while (!stopping.aborted) {
       let value = "";
+      let pause = this.#pause;
       try {
         await this.#call(work);
-        if (signal.aborted) return;
-        warn("TENURE_SHARDS", `the work of shard "${name}" has returned, ${again}`);
+        if (stopping.aborted) return;
+        if (everyMs === undefined) log.warn("TENURE_SHARDS", `${subject} has returned, ${again}`);
+        else pause = everyMs;
       } catch (error) {
-        if (signal.aborted) throw error;
-        warn(
-          "TENURE_WORK_FAILED",
-          `the work of shard "${name}" has failed, ${again}: ${traceOf(error)}`,
-        );
-        value = FAILURE_PREFIX + failureReason(error);
+        if (stopping.aborted) throw error;
+        log.error("TENURE_WORK_FAILED", `${subject} has failed, ${again}: ${traceOf(error)}`);
+        value = failureValue(error);
       }
-      await Promise.all([this.#publish(value), sleepUntil(now() + pause, signal)]);
+      await Promise.all([this.#publish(value), sleepUntil(now() + pause, stopping)]);
     }
   }
 
@@ -83,7 +79,7 @@ export class ShardTerm extends Term {
     const running = new Scope();
     const recovery = this.#recover(running);
     try {
-      await work(this.lease as Shard);
+      await this.call((lease) => work(lease as Shard));
     } finally {
       running[Symbol.dispose]();
       await recovery;
@@ -94,29 +90,13 @@ export class ShardTerm extends Term {
     let pause = SHARD_RECOVERY;
     while (this.#value !== "" && (await sleepUntil(now() + pause, running, { ref: false }))) {
       await this.#publish("");
-      pause = this.keeper.claimant.terms.ttlMs;
+      pause = this.terms.ttlMs;
     }
   }
 
   async #publish(value: string): Promise<void> {
     if (value === this.#value) return;
-    try {
-      await this.keeper.extend(this.keeper.claimant.session.deadline(), this.lease.signal, {
-        value,
-      });
-      this.#value = value;
-    } catch {
-      this.#value = undefined; // The end of the next call sends its value again.
-    }
-  }
-
-  async #warnIfSlow(running: Scope): Promise<void> {
-    const { ttlMs } = this.keeper.claimant.terms;
-    if (!(await sleepUntil(now() + ttlMs, running, { ref: false }))) return;
-    warn(
-      "TENURE_SHARDS",
-      `the work of shard "${this.lease.name}" still runs ${ttlMs} ms after its cancellation, so ` +
-        "the shard cannot move: the work must stop when its signal aborts",
-    );
+    // After an error, the end of the next call sends its value again.
+    this.#value = (await this.setValue(value)) ? value : undefined;
   }
 }

@@ -19,7 +19,6 @@ import type { LeaseEvent, Schemas } from "../messages.js";
 import type { ShardsOptions } from "../options.js";
 import { now, sleepUntil } from "../runtime/clock.js";
 import {
-  PERIOD_MAX,
   SHARD_POLL,
   SHARD_POLL_MIN,
   SHARD_WAITERS_MAX,
@@ -29,21 +28,14 @@ import {
 } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
 import { SharedRead } from "../runtime/shared-read.js";
-import { warn } from "../runtime/warnings.js";
-import {
-  type Terms,
-  checkCallback,
-  checkKeys,
-  checkRange,
-  parseTerms,
-} from "../settings/arguments.js";
+import { type Terms, checkCallback, checkKeys } from "../settings/arguments.js";
 import { keepTrying } from "./campaign.js";
 import { keepWatching } from "./revokes.js";
 import { ShardTerm, type ShardWork } from "./shard-term.js";
-import { endTerm } from "./term.js";
+import { TERM_OPTIONS, endTerm, parseTermOptions } from "./term.js";
 
 /** The value is not among them, because it shows a failing work. */
-const OPTIONS = ["count", ...SERVICE_OPTIONS.filter((key) => key !== "value"), "restartAfterMs"];
+const OPTIONS = ["count", ...SERVICE_OPTIONS.filter((key) => key !== "value"), ...TERM_OPTIONS];
 
 export async function runShards(
   session: Session,
@@ -54,20 +46,17 @@ export async function runShards(
   checkKeys(options, OPTIONS);
   checkCallback(work);
   const terms = parseShardTerms(options);
-  await untilShutdown(session, "shards", terms.signal, async (shutdown) => {
+  const serve = async (shutdown: AbortSignal): Promise<void> => {
     const holder = await keepTrying(session, shutdown, () => workerName(session, terms, shutdown));
     if (holder) await new Worker(session, name, { ...terms, holder }, work, shutdown).run();
-  });
+  };
+  await untilShutdown(session, "shards", terms.signal, serve, terms.finishWithinMs);
 }
 
 function parseShardTerms({ count, ...options }: ShardsOptions): Terms {
   if (!Number.isInteger(count) || count < 1 || count > SLOTS_MAX)
     throw usageError(`count must be an integer from 1 to ${SLOTS_MAX}, not ${inspect(count)}`);
-  if (options.restartAfterMs !== undefined)
-    checkRange("restartAfterMs", options.restartAfterMs, 0, PERIOD_MAX);
-  const terms = parseTerms(options, "stopMarginMs", "restartAfterMs");
-  const stopMarginMs = terms.stopMarginMs ?? terms.ttlMs / 5;
-  return { ...terms, stopMarginMs, slots: count, standby: true, poolRead: new SharedRead() };
+  return { ...parseTermOptions(options), slots: count, poolRead: new SharedRead() };
 }
 
 /** Waits for a member's welcome. Calls with the same holder name would count as one worker. */
@@ -215,7 +204,7 @@ class Worker {
   /** Emits the warnings that the previous poll did not have. */
   #warn(warnings: string[]): void {
     for (const warning of warnings) {
-      if (!this.#warnings.includes(warning)) warn("TENURE_SHARDS", warning);
+      if (!this.#warnings.includes(warning)) this.session.log.warn("TENURE_SHARDS", warning);
     }
     this.#warnings = warnings;
   }

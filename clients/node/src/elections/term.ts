@@ -1,13 +1,18 @@
-import { LeaseLostError, OtherClusterError } from "../errors.js";
+import { OtherClusterError } from "../errors.js";
 import type { Lease, Work } from "../lease.js";
 import { Cancellation } from "../leases/cancellation.js";
 import { HeldLease } from "../leases/held-lease.js";
 import type { Handover, Keeper } from "../leases/keeper.js";
 import { enclose } from "../leases/nesting.js";
-import { noteThrownByWork } from "../leases/not-acquired.js";
+import { Watchdog } from "../leases/watchdog.js";
 import type { LeaseEvent, LeaseState, Schemas } from "../messages.js";
-import { isError, traceOf } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
+import type { TermOptions } from "../options.js";
+import { now, sleepUntil } from "../runtime/clock.js";
+import { failureReason } from "../runtime/failure.js";
+import { CALL_FINISH, PERIOD_MAX, RESTART_DEFAULT } from "../runtime/limits.js";
+import { Scope } from "../runtime/scope.js";
+import { isAbort, traceOf } from "../runtime/thrown.js";
+import { type Terms, checkRange, parseWorkTerms } from "../settings/arguments.js";
 import { keepWatching } from "./revokes.js";
 
 type TermEnd<T> =
@@ -15,64 +20,120 @@ type TermEnd<T> =
   | { outcome: "failed"; error: unknown }
   | { outcome: "cancelled" };
 
+/** The options that `lead` and `shards` have besides `SERVICE_OPTIONS`. */
+export const TERM_OPTIONS = ["everyMs", "restartAfterMs"];
+
+export function parseTermOptions(options: TermOptions): Terms {
+  const { everyMs, restartAfterMs = RESTART_DEFAULT } = options;
+  checkRange("restartAfterMs", restartAfterMs, 0, PERIOD_MAX);
+  const terms = { ...parseWorkTerms(options, ...TERM_OPTIONS), restartAfterMs, standby: true };
+  if (everyMs === undefined) return terms;
+  checkRange("everyMs", everyMs, 0, PERIOD_MAX);
+  // Without a timer between them, the calls could starve the extends.
+  return { ...terms, everyMs: Math.max(everyMs, 1), finishWithinMs: CALL_FINISH };
+}
+
+/** The value of a lease whose work has failed. The cluster shows such grants. */
+export function failureValue(error: unknown): string {
+  return `failing: ${failureReason(error)}`;
+}
+
 /** One term of `lead` or `shards`: the work under one grant, which stops at a revoke. */
 export class Term {
   readonly lease: Lease;
-  /** Aborts when the work must stop. */
+  /** Aborts when no further call of the work may start. A running call may still get time. */
+  protected readonly stopping: Scope;
+  /** Aborts when the running call must stop. */
   readonly #cancellation: Cancellation;
 
   constructor(
     readonly keeper: Keeper,
     shutdown: AbortSignal,
   ) {
-    this.#cancellation = new Cancellation(keeper, [keeper.ending.signal, shutdown]);
-    const { signal } = this.#cancellation;
-    this.lease = new HeldLease(keeper, { signal }, { signal });
+    const cancellation = new Cancellation(keeper);
+    this.stopping = new Scope(cancellation, shutdown);
+    this.stopping.checkOnRead(() => cancellation.aborted);
+    this.#cancellation = cancellation.follow(this.stopping, this.terms.finishWithinMs ?? 0);
+    this.lease = new HeldLease(keeper, cancellation, cancellation.ending);
   }
 
+  protected get terms(): Terms {
+    return this.keeper.claimant.terms;
+  }
+
+  /** Asks the work to stop, and gives it no time to finish. */
   cancel(reason: Error): void {
     this.#cancellation.abort(reason);
   }
 
+  /** Runs the work of a leader. Throws as `run` does. */
+  async lead<T>(work: Work<T>): Promise<TermEnd<T>> {
+    void this.#watch(this.keeper.scope.signal);
+    const end = await this.run(async () => {
+      const { everyMs } = this.terms;
+      if (everyMs === undefined) return this.call(work);
+      do await this.call(work);
+      while (await sleepUntil(now() + everyMs, this.stopping));
+      return undefined;
+    });
+    if (end.outcome === "failed" && !this.keeper.programValue)
+      await this.setValue(failureValue(end.error));
+    return end;
+  }
+
   /**
-   * Runs the work, and logs its failure. Throws only an `OtherClusterError` that has cancelled it.
-   * Unless the term `watches` its own lease, the caller passes it the lease's changes.
+   * Runs `calls`, which calls the work, and logs its failure. Throws only an `OtherClusterError`
+   * that has cancelled it.
    */
-  async run<T>(work: Work<T>, { watches }: { watches: boolean }): Promise<TermEnd<T>> {
-    const { signal } = this.#cancellation;
-    if (signal.aborted) return { outcome: "cancelled" };
-    if (watches) void this.#watch(this.keeper.scope.signal);
+  protected async run<T>(calls: () => Promise<T | undefined>): Promise<TermEnd<T>> {
+    if (this.stopping.aborted) return { outcome: "cancelled" };
     try {
-      const result = await enclose(this.keeper, work, this.lease);
+      const result = await calls();
       if (!this.#wasCancelled()) return { outcome: "returned", result };
     } catch (error) {
-      noteThrownByWork(error);
-      const hasFailed = !signal.aborted || !this.#isCancellation(error);
+      const hasFailed = !this.#isCancellation(error);
       if (hasFailed) this.#logFailure(error);
       if (!this.#wasCancelled())
         return hasFailed ? { outcome: "failed", error } : { outcome: "returned" };
     }
-    if (signal.reason instanceof OtherClusterError) throw signal.reason;
+    const { reason } = this.stopping;
+    if (reason instanceof OtherClusterError) throw reason;
     return { outcome: "cancelled" };
+  }
+
+  /** Calls the work once. `stopping` must not have aborted. */
+  protected async call<T>(work: Work<T>): Promise<T> {
+    using watchdog = new Watchdog(this.keeper, this.#cancellation);
+    return await enclose(this.keeper, work, this.lease);
+  }
+
+  /** Sets a value of the client's own, and returns whether the cluster has confirmed it. */
+  protected setValue(value: string): Promise<boolean> {
+    const deadline = this.keeper.claimant.session.deadline();
+    return this.keeper.extend(deadline, this.stopping, { value }).then(
+      () => true,
+      () => false,
+    );
   }
 
   #logFailure(error: unknown): void {
     const work = this.#wasCancelled() ? "cancelled work" : "work";
-    warn("TENURE_WORK_FAILED", `the ${work} of "${this.lease.name}" has failed: ${traceOf(error)}`);
+    this.keeper.claimant.session.log.error(
+      "TENURE_WORK_FAILED",
+      `the ${work} of "${this.lease.name}" has failed: ${traceOf(error)}`,
+    );
   }
 
   /** The work's own release of its lease also aborts the signal, but is no cancellation. */
   #wasCancelled(): boolean {
-    const { signal } = this.#cancellation;
-    return (
-      signal.aborted &&
-      (signal.reason instanceof LeaseLostError || signal.reason !== this.keeper.scope.signal.reason)
-    );
+    const { stopping, keeper } = this;
+    return stopping.aborted && !(keeper.isGivenUp && stopping.reason === keeper.endReason);
   }
 
   #isCancellation(error: unknown): boolean {
-    const reasons: unknown[] = [this.#cancellation.signal.reason, this.keeper.scope.signal.reason];
-    return isError(error) && (error.name === "AbortError" || reasons.includes(error));
+    const { aborted, reason, ending } = this.#cancellation;
+    const reasons = [reason, ending.reason, this.keeper.endReason];
+    return aborted && (isAbort(error) || (error !== undefined && reasons.includes(error)));
   }
 
   /** Acts on a state of the lease, if that shows a revoke or the end of this grant. */

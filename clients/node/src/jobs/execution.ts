@@ -8,6 +8,7 @@ import type { Keeper } from "../leases/keeper.js";
 import { enclose } from "../leases/nesting.js";
 import { noteThrownByWork } from "../leases/not-acquired.js";
 import type { Session } from "../leases/session.js";
+import { Watchdog } from "../leases/watchdog.js";
 import { Scope } from "../runtime/scope.js";
 import { isAbort, isError, unwrapLoss } from "../runtime/thrown.js";
 import type { Terms } from "../settings/arguments.js";
@@ -37,14 +38,14 @@ export async function superviseJob<T>(
   }
 }
 
-/** Returns the signal that cancels a job. `terms` are those from `superviseJob`. */
-export function jobSignal(
+/** Returns the scope that cancels a job. `terms` are those from `superviseJob`. */
+export function jobCancellation(
   keeper: Keeper,
   { signal, finishWithinMs }: Terms,
   marker?: Keeper,
-): AbortSignal {
+): Cancellation {
   const { name, token } = keeper.grant;
-  const cancellation = new Cancellation(keeper, [], marker);
+  const cancellation = new Cancellation(keeper, marker);
   const { session } = keeper.claimant;
   const closing = new Scope(session.closingSignal(finishWithinMs), cancellation.signal);
   const cancel = (): void => {
@@ -58,21 +59,24 @@ export function jobSignal(
   signal?.addEventListener("abort", cancel);
   closing.signal.addEventListener("abort", cancel);
   if (marker) keeper.follow(marker);
-  return cancellation.signal;
+  return cancellation;
 }
 
-/** Runs a job with its `jobSignal`. The caller must then give up the leases. */
+/** Runs a job with its `jobCancellation`. The caller must then give up the leases. */
 export async function execute<T>(
   keeper: Keeper,
   terms: Terms,
-  cancellation: AbortSignal,
+  cancellation: Cancellation,
   job: Work<T>,
   key: string,
 ): Promise<JobEnd<T>> {
   const run = `the run of "${keeper.grant.name}" for ${key}`;
-  using limit = terms.maxTimeMs ? new TimeLimit(terms.maxTimeMs, run, cancellation) : undefined;
-  const signal = limit?.scope.signal ?? cancellation;
-  const ending = new Scope(keeper.ending.signal, signal);
+  const { log } = keeper.claimant.session;
+  using limit = terms.maxTimeMs
+    ? new TimeLimit(terms.maxTimeMs, run, log, cancellation.signal)
+    : undefined;
+  const { signal } = limit?.scope ?? cancellation;
+  const ending = new Scope(cancellation.ending, signal);
   ending.checkOnRead(() => signal.aborted);
   // Unlike `aborted`, `reason` does not read the clock: a margin that the job has not seen does not
   // count. Neither does the job's own release of its lease.
@@ -80,6 +84,7 @@ export async function execute<T>(
     keeper.loss !== undefined || signal.reason !== keeper.scope.signal.reason;
   try {
     signal.throwIfAborted();
+    using watchdog = new Watchdog(keeper, signal);
     const result = await enclose(keeper, job, new HeldLease(keeper, { signal }, ending));
     if (wasCancelled()) throw signal.reason;
     return { outcome: "succeeded", result };

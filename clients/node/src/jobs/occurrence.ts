@@ -13,12 +13,12 @@ import {
   checkCallback,
   checkRange,
   parseName,
-  parseTerms,
+  parseWorkTerms,
 } from "../settings/arguments.js";
 import { superviseJob } from "./execution.js";
 import { type Occurrence, prepare } from "./run.js";
 
-const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "stopMarginMs", "maxTimeMs"];
+const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "maxTimeMs"];
 
 export function runOnceFor<T>(
   session: Session,
@@ -27,7 +27,7 @@ export function runOnceFor<T>(
   job: Job<T>,
 ): Promise<OccurrenceResult<T>> {
   checkCallback(job);
-  const terms = parseTerms(options, "key", ...OPTIONS);
+  const terms = parseWorkTerms(options, "key", ...OPTIONS);
   return superviseJob(session, terms, (terms) => runOccurrence(session, name, terms, options, job));
 }
 

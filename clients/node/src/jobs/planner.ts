@@ -7,7 +7,6 @@ import type { Schemas } from "../messages.js";
 import { now } from "../runtime/clock.js";
 import { SCHEDULE_AGE_MAX, VERDICT_WAIT } from "../runtime/limits.js";
 import { messageOf, withContext } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
 
 /** The cluster's instruction to run an occurrence, or else to sleep until `wakeAt`. */
 export type Step = Schemas["Plan"] & { wakeAt: number };
@@ -53,7 +52,7 @@ export class Planner {
       throw error;
     }
     this.#afterMs = plan.after_ms;
-    for (const warning of plan.warnings) warn("TENURE_SCHEDULE", warning);
+    for (const warning of plan.warnings) session.log.warn("TENURE_SCHEDULE", warning);
     if (plan.register) await this.#register(signal);
     return { ...plan, wakeAt: askedAt! + plan.wait_ms };
   }
@@ -81,7 +80,10 @@ export class Planner {
       signal.throwIfAborted();
       if (this.#hasWarned) return;
       this.#hasWarned = true;
-      warn("TENURE_SCHEDULE", `cannot register "${name}", which still runs: ${messageOf(error)}`);
+      session.log.warn(
+        "TENURE_SCHEDULE",
+        `cannot register "${name}", which still runs: ${messageOf(error)}`,
+      );
     }
   }
 

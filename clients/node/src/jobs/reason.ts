@@ -10,7 +10,7 @@ const UNITS = { d: DAY, h: 3_600_000, m: 60_000, s: 1_000 };
 /** `cause` is the reason of the job's signal. */
 export function cancellationReason(keeper: Keeper, cause: unknown): string {
   if (!(cause instanceof LeaseLostError) || cause.why === "closed") return "shutdown";
-  // After a revoke, the stop margin cancels the job before the grant ends.
+  // The client may have learned of a revoke only after the stop margin.
   const isEnding = hasCode(problemOf(keeper.ending.signal.reason), "ending");
   return cause.why === "revoked" || isEnding ? "revoked" : "lease lost";
 }

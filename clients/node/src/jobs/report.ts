@@ -4,7 +4,6 @@
 import type { Keeper } from "../leases/keeper.js";
 import type { Schemas } from "../messages.js";
 import { messageOf } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
 
 /** What all reports of an attempt share. */
 export interface Subject {
@@ -37,7 +36,7 @@ export async function report(
     await claimant.report({ name, token: grant.token }, fields, details, scope.signal);
   } catch (error) {
     if (scope.signal.aborted) return;
-    warn(
+    claimant.session.log.warn(
       "TENURE_REPORT_FAILED",
       `\`tenure jobs\` may not show the run of "${name}" for "${key}": ${messageOf(error)}`,
     );

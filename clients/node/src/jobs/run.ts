@@ -13,9 +13,8 @@ import { now } from "../runtime/clock.js";
 import { failureReason } from "../runtime/failure.js";
 import { Scope } from "../runtime/scope.js";
 import { messageOf, withContext } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
 import { type Terms, canWait } from "../settings/arguments.js";
-import { type JobEnd, execute, jobSignal } from "./execution.js";
+import { type JobEnd, execute, jobCancellation } from "./execution.js";
 import { checkCooldownLimit } from "./preconditions.js";
 import { cancellationReason } from "./reason.js";
 import { type Subject, report } from "./report.js";
@@ -130,18 +129,19 @@ class JobRun {
     const { occurrence, marker, keeper } = this;
     using caller = new Scope().follow(this.terms.signal, this.terms.finishWithinMs ?? 0);
     const terms = { ...this.terms, signal: caller.signal };
-    const signal = jobSignal(keeper, terms, occurrence.atMostOnce ? undefined : marker);
-    if (occurrence.atMostOnce) await this.#spendMarker(caller.signal, signal);
+    const cancellation = jobCancellation(keeper, terms, occurrence.atMostOnce ? undefined : marker);
+    if (occurrence.atMostOnce) await this.#spendMarker(caller.signal, cancellation.signal);
     const start = now();
     const { key } = occurrence;
-    const end = await execute(keeper, terms, signal, (lease) => job(lease, key), key);
+    const end = await execute(keeper, terms, cancellation, (lease) => job(lease, key), key);
     const ending = { ...this.#describe(end), ran_ms: Math.floor(now() - start) };
     const counts =
       end.outcome === "succeeded" || (end.outcome === "failed" && occurrence.countFailures);
     const record = counts ? this.#endAsDone(ending, caller.signal) : this.#endAsOpen(ending);
     if (end.outcome === "succeeded") return await record.then(() => end.result);
     // The job's error takes precedence.
-    await record.catch((error: unknown) => warn("TENURE_RUN_NOT_RECORDED", messageOf(error)));
+    const { log } = keeper.claimant.session;
+    await record.catch((error: unknown) => log.warn("TENURE_RUN_NOT_RECORDED", messageOf(error)));
     throw end.error;
   }
 

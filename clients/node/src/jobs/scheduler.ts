@@ -12,13 +12,12 @@ import { afterRunning, now, sleepUntil } from "../runtime/clock.js";
 import { ATTEMPTS_MAX, DAY, PERIOD_MAX, SCHEDULE_PAUSE, TURN_MAX } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
 import { isAbort, messageOf, traceOf } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
 import {
   type Terms,
   checkCallback,
   checkKeys,
   checkRange,
-  parseTerms,
+  parseWorkTerms,
 } from "../settings/arguments.js";
 import { runOccurrence } from "./occurrence.js";
 import { Planner, type Step } from "./planner.js";
@@ -79,8 +78,7 @@ export class Scheduler {
     if (typeof (options.reportMessages ?? false) !== "boolean")
       throw usageError("reportMessages must be true or false");
     this.#planner = new Planner(session, name, options);
-    this.#terms = parseTerms(options, "stopMarginMs", ...OPTIONS);
-    this.#terms.stopMarginMs ??= this.#terms.ttlMs / 5;
+    this.#terms = parseWorkTerms(options, ...OPTIONS);
     this.#terms.finishWithinMs ??= 0;
   }
 
@@ -97,7 +95,7 @@ export class Scheduler {
       } catch (error) {
         if (shutdown.aborted) return;
         if (!canOutlast(this.session, error)) throw error;
-        warn(
+        this.session.log.warn(
           "TENURE_SCHEDULE",
           `still reading the schedule of "${this.name}": ${messageOf(error)}`,
         );
@@ -144,7 +142,10 @@ export class Scheduler {
       const isAboutRun = hasStarted || isLoss || error instanceof TimedOutError;
       if (!isAboutRun && !canOutlast(this.session, error)) throw error;
       const detail = hasStarted ? traceOf(error) : messageOf(error);
-      warn("TENURE_WORK_FAILED", `the run of "${this.name}" for ${key} has failed: ${detail}`);
+      this.session.log.error(
+        "TENURE_WORK_FAILED",
+        `the run of "${this.name}" for ${key} has failed: ${detail}`,
+      );
     }
   }
 }

@@ -4,8 +4,8 @@
 import { TimedOutError } from "../errors.js";
 import { now, setAlarm } from "../runtime/clock.js";
 import { OVERTIME_QUIET } from "../runtime/limits.js";
+import type { Log } from "../runtime/log.js";
 import { Scope } from "../runtime/scope.js";
-import { warn } from "../runtime/warnings.js";
 import { timeLimitReason } from "./reason.js";
 
 /** Exists while the job runs. */
@@ -21,6 +21,7 @@ export class TimeLimit {
   constructor(
     private readonly ms: number,
     private readonly run: string,
+    private readonly log: Log,
     cancellation: AbortSignal,
   ) {
     this.reason = timeLimitReason(ms);
@@ -33,7 +34,7 @@ export class TimeLimit {
   #check(): void {
     if (!this.#alarm || now() < this.#end) return;
     this.#disarm();
-    warn(
+    this.log.warn(
       "TENURE_TIME_LIMIT",
       `${this.run} has reached its ${this.reason}: lease.signal is aborted, and the client ` +
         "releases nothing until the job ends",
@@ -57,7 +58,7 @@ export class TimeLimit {
       ? "It blocked the event loop, so the limit could not cancel it"
       : "It ignored its cancellation, and is no success. Other replicas repeat it, unless " +
         "attempts or atMostOnce limits that: pass lease.signal to the work";
-    warn(
+    this.log.warn(
       "TENURE_TIME_LIMIT",
       `${this.run} has ended ${lateMs} ms after its ${this.reason}. ${cause}`,
     );

@@ -1,7 +1,7 @@
 // Keeps the grant of a work that outlasts `close`. Belief has ended, but the process still waits for
 // the work, and a successor would overlap it.
 
-import { refusalOf } from "../connections/problems.js";
+import { isGone, refusalOf } from "../connections/problems.js";
 import { now, sleepUntil } from "../runtime/clock.js";
 import { BACKOFF_MIN } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
@@ -11,20 +11,21 @@ import type { Claimant } from "./claimant.js";
 export class Overrun {
   /** Aborts when the work has ended. */
   readonly #working = new Scope();
-  readonly #ended: Promise<void>;
+  /** Resolves when the grant is released, or may have ended. */
+  readonly ended: Promise<void>;
 
   /** Extends the grant until `end` is called. */
   constructor(
     private readonly claimant: Claimant,
     private belief: Belief,
   ) {
-    this.#ended = claimant.session.keepConnections(this.#run());
+    this.ended = claimant.session.keepConnections(this.#run());
   }
 
   /** Releases the grant. It never rejects: after a failure, the grant expires. */
   end(): Promise<void> {
     this.#working.abort();
-    return this.#ended;
+    return this.ended;
   }
 
   async #run(): Promise<void> {
@@ -47,6 +48,7 @@ export class Overrun {
         this.belief = await claimant.extend(grant, deadline, this.#working, {});
       } catch (error) {
         const refusal = refusalOf(error);
+        if (isGone(refusal)) return false;
         isRefused = refusal !== undefined && refusal.code !== "unauthenticated";
       }
       const retryAt = now() + Math.min(claimant.terms.ttlMs / 8, BACKOFF_MIN);

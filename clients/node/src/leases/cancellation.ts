@@ -1,29 +1,40 @@
-// Tells a job, or the callback of `withLock` or `lead`, to stop while its leases are still held.
+// Tells the work of a leader, job, shard or lock to stop while its leases are still held.
 
+import { problemOf } from "../connections/problems.js";
+import { LeaseLostError } from "../errors.js";
 import { onAbort } from "../runtime/abort.js";
 import { now, sleepUntil } from "../runtime/clock.js";
 import { CLOSE_WAIT } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
-import { warn } from "../runtime/warnings.js";
 import type { Keeper } from "./keeper.js";
 
-/** Aborts with a parent, when `keeper`'s lease ends, or when a lease reaches the stop margin. */
+/** Aborts when `keeper`'s lease is revoked or ends, or when a lease reaches the stop margin. */
 export class Cancellation extends Scope {
+  /** Aborts at the same time. After a revoke, its reason is the cluster's refusal. */
+  readonly ending: Scope;
   /** `keeper`, and the marker if the work needs one. */
   readonly #keepers: Keeper[];
+  /** Whether the timer of the stop margin has started. */
+  #hasTimer = false;
 
   constructor(
     private readonly keeper: Keeper,
-    parents: AbortSignal[],
     marker?: Keeper,
   ) {
-    super(keeper.scope, ...parents);
+    super();
     this.#keepers = marker ? [keeper, marker] : [keeper];
-    // A successor must not start early while the work still runs.
-    for (const one of this.#keepers) one.releasesOnLoss = false;
-    onAbort(keeper.scope, () => this.#warnIfLeft());
+    this.ending = new Scope(keeper.ending, this);
+    this.ending.checkOnRead(() => this.#check());
     this.checkOnRead(() => this.#check());
-    if (keeper.claimant.terms.stopMarginMs) void this.#awaitMargin();
+    onAbort(keeper.ending, () => this.#check());
+    onAbort(keeper.scope, () => this.#warnIfLeft());
+    for (const one of this.#keepers) {
+      // A successor must not start early while the work still runs.
+      one.releasesOnLoss = false;
+      // An extend is due before the margin begins, so a short lock needs no timer.
+      one.onFirstExtend(() => void this.#awaitMargin());
+    }
+    if (this.ending.reason !== undefined) this.#check();
   }
 
   #stopAt(): number {
@@ -32,20 +43,31 @@ export class Cancellation extends Scope {
   }
 
   #check(): void {
-    if (!this.keeper.check() || this.reason !== undefined || now() < this.#stopAt()) return;
-    const first = this.#keepers.reduce((a, b) => (b.safeUntil < a.safeUntil ? b : a));
-    this.abort(this.keeper.reportUnextended(this.#stopAt(), first));
+    const { keeper } = this;
+    const isHeld = keeper.check();
+    if (this.reason !== undefined) return;
+    const revoke = problemOf(keeper.ending.reason);
+    if (!isHeld) {
+      this.abort(keeper.endReason);
+    } else if (revoke) {
+      this.abort(new LeaseLostError(keeper.grant.name, keeper.grant.token, revoke));
+    } else if (now() >= this.#stopAt()) {
+      const first = this.#keepers.reduce((a, b) => (b.safeUntil < a.safeUntil ? b : a));
+      this.abort(keeper.reportUnextended(this.#stopAt(), first));
+    }
   }
 
   async #awaitMargin(): Promise<void> {
+    if (this.#hasTimer || !this.keeper.claimant.terms.stopMarginMs) return;
+    this.#hasTimer = true;
     while (!this.aborted) await sleepUntil(this.#stopAt(), this);
   }
 
   #warnIfLeft(): void {
-    const { loss, grant, releasesOnLoss } = this.keeper;
+    const { loss, grant, releasesOnLoss, claimant } = this.keeper;
     if (loss?.why !== "closed" || releasesOnLoss) return;
-    const waitMs = CLOSE_WAIT + (this.keeper.claimant.terms.finishWithinMs ?? 0);
-    warn(
+    const waitMs = CLOSE_WAIT + (claimant.terms.finishWithinMs ?? 0);
+    claimant.session.log.warn(
       "TENURE_WORK_RUNNING",
       `the work of "${grant.name}" still runs ${waitMs} ms after close(), so its lease is ` +
         "extended until it ends: to wait longer, stop the work, and await its call before close()",

@@ -65,6 +65,7 @@ export class HeldLease implements Lease {
 
   setValue(value: string): Promise<void> {
     const { signal } = this.#keeper.scope;
+    this.#keeper.programValue = value;
     return this.#session.call(() =>
       this.#keeper.extend(this.#session.deadline(), signal, { value }),
     );

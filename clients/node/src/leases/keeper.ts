@@ -12,7 +12,6 @@ import type { Signal } from "../runtime/abort.js";
 import { exactNow, now, sleepUntil } from "../runtime/clock.js";
 import { BACKOFF_MIN, PAUSE_EVIDENCE } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
-import { warn } from "../runtime/warnings.js";
 import { Overrun } from "./after-close.js";
 import type { Belief } from "./belief.js";
 import type { Claimant, ExtendOptions } from "./claimant.js";
@@ -36,10 +35,12 @@ export class Keeper {
   readonly scope = new Scope();
   /** Aborts when the client learns of a revoke, or when belief ends. */
   readonly ending = new Scope(this.scope);
-  /** When belief has ended. */
-  endedAt = Infinity;
   /** Whether a loss starts the release. Otherwise the release waits for `giveUp`. */
   releasesOnLoss = true;
+  /** The latest value that the program has given the lease. */
+  programValue: string | undefined;
+  /** Set if the work under this lease has outlasted `close`. It replaces `#releaser`. */
+  overrun: Overrun | undefined;
   #belief: Belief;
   /** Why belief has ended. It never begins again. */
   #reason: Error | undefined;
@@ -55,8 +56,8 @@ export class Keeper {
   #marker: Keeper | undefined;
   /** Set once the release or transfer has started, or is not needed. */
   #releaser: Releaser | undefined;
-  /** Set if the work under this lease has outlasted `close`. It replaces `#releaser`. */
-  #overrun: Overrun | undefined;
+  /** Called when the first extend is due. Undefined from then on. */
+  #onFirstExtend: (() => void)[] | undefined = [];
 
   constructor(
     readonly claimant: Claimant,
@@ -64,6 +65,7 @@ export class Keeper {
   ) {
     this.grant = belief.grant;
     this.#belief = belief;
+    this.programValue = claimant.terms.value;
     this.scope.checkOnRead(() => this.check());
     this.ending.checkOnRead(() => this.check());
     if (claimant.terms.slots) claimant.session.heldSlots.set(this.grant.name, this.grant.token);
@@ -74,8 +76,7 @@ export class Keeper {
   /** Ends belief if it has expired or the client is closed. Returns whether the lease is held. */
   check(): boolean {
     if (this.#reason) return false;
-    if (exactNow() >= this.#belief.safeUntil)
-      this.#end(this.#refusal ? this.#loss(this.#refusal) : this.reportUnextended(this.safeUntil));
+    if (exactNow() >= this.#belief.safeUntil) this.#end(this.reportUnextended(this.safeUntil));
     else if (this.claimant.session.open.signal.aborted) this.#end(this.#loss("closed"));
     else if (this.#marker) this.#checkMarker(this.#marker);
     return !this.#reason;
@@ -90,6 +91,16 @@ export class Keeper {
     return this.#belief.safeUntil;
   }
 
+  /** Why belief has ended. It is set before `scope` aborts. */
+  get endReason(): Error | undefined {
+    return this.#reason;
+  }
+
+  /** Whether the holder has released or transferred the lease while it was held. */
+  get isGivenUp(): boolean {
+    return this.#reason !== undefined && !(this.#reason instanceof LeaseLostError);
+  }
+
   /** Why the lease was lost, if it was. */
   get loss(): LeaseLostError | undefined {
     return !this.check() && this.#reason instanceof LeaseLostError ? this.#reason : undefined;
@@ -100,6 +111,7 @@ export class Keeper {
    * is this lease or its marker.
    */
   reportUnextended(deadline: number, overdue: Keeper = this): LeaseLostError {
+    if (overdue.#refusal) return this.#loss(overdue.#refusal);
     const causes = [];
     if (overdue.#fault) causes.push(`the last extend: ${overdue.#fault}`);
     if (!overdue.#fault || now() - deadline > PAUSE_EVIDENCE)
@@ -114,6 +126,12 @@ export class Keeper {
     marker.ending.signal.addEventListener("abort", () => {
       if (marker.check()) this.ending.abort(marker.ending.signal.reason);
     });
+  }
+
+  /** Calls `callback` when the first extend is due, or at once if that has passed. */
+  onFirstExtend(callback: () => void): void {
+    if (this.#onFirstExtend) this.#onFirstExtend.push(callback);
+    else callback();
   }
 
   async extend(deadline: number, signal: Signal, options: ExtendOptions): Promise<void> {
@@ -148,7 +166,7 @@ export class Keeper {
         new DOMException(`lease "${this.grant.name}" was released`, "AbortError"),
         handover,
       );
-    if (this.#overrun) await this.#overrun.end();
+    if (this.overrun) await this.overrun.end();
     else if (!this.#releaser) this.#letGo({});
     if (this.#reason instanceof LeaseLostError) throw this.#reason;
     await this.#result;
@@ -164,6 +182,8 @@ export class Keeper {
         await sleepUntil(Math.min(due, this.safeUntil), scope);
         continue;
       }
+      for (const callback of this.#onFirstExtend ?? []) callback();
+      this.#onFirstExtend = undefined;
       this.#fault ??= "no response in time";
       const onFault = (fault: string): void => void (this.#fault = fault);
       const options = { isKeepAlive: !this.#refusal, onFault };
@@ -183,10 +203,9 @@ export class Keeper {
 
   #end(reason: Error, handover?: Handover): void {
     this.#reason = reason;
-    this.endedAt = Math.min(now(), this.safeUntil);
     if (handover || this.releasesOnLoss) this.#letGo(handover ?? {});
     else if (reason instanceof LeaseLostError && reason.why === "closed")
-      this.#overrun = new Overrun(this.claimant, this.#belief);
+      this.overrun = new Overrun(this.claimant, this.#belief);
     this.scope.abort(reason);
   }
 
@@ -238,7 +257,7 @@ export class Keeper {
   }
 
   #warnOnce(message: string): void {
-    if (!this.#hasWarned) warn("TENURE_LEASE_LOST", message);
+    if (!this.#hasWarned) this.claimant.session.log.warn("TENURE_LEASE_LOST", message);
     this.#hasWarned = true;
   }
 }

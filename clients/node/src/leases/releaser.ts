@@ -4,7 +4,6 @@ import { UnknownOutcomeError } from "../errors.js";
 import { now, sleepUntil } from "../runtime/clock.js";
 import { BACKOFF_MIN } from "../runtime/limits.js";
 import { messageOf } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
 import type { Claimant } from "./claimant.js";
 
 /** Releases one grant. Every repeat keeps the cooldown, unless the cluster has refused it. */
@@ -29,7 +28,7 @@ export class Releaser {
       // The grant still exists, and would block the lease for its ttl.
       this.cooldownMs = 0;
       this.cooldownError = error as Error;
-      warn(
+      this.claimant.session.log.warn(
         "TENURE_COOLDOWN_REFUSED",
         `releasing lease "${this.grant.name}" without its cooldown: ${refusal.message}`,
       );

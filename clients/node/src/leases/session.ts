@@ -10,6 +10,7 @@ import type { LeaseState, Schemas } from "../messages.js";
 import type { CallOptions } from "../options.js";
 import { now, settledWithin, timers } from "../runtime/clock.js";
 import { CLOSE_WAIT, NESTED_REJECTION_WAIT, RELEASE_WAIT_MIN } from "../runtime/limits.js";
+import type { Log } from "../runtime/log.js";
 import { Scope } from "../runtime/scope.js";
 import type { Settings } from "../settings/config.js";
 import { Janitor } from "./janitor.js";
@@ -21,6 +22,7 @@ type ReadOptions = Partial<Pick<Request, "deadline" | "isWaiting" | "priority">>
 export class Session {
   readonly cluster: Cluster;
   readonly namespace: string;
+  readonly log: Log;
   readonly janitor: Janitor;
   readonly shutdownBudget: ShutdownBudget;
   /** Aborts when `close` ends the lock calls and cancels the work, whose leases it still extends. */
@@ -31,6 +33,8 @@ export class Session {
   readonly cleanup = new Scope();
   /** The token of each slot that a lock call has returned, by name, until its release. */
   readonly heldSlots = new Map<string, bigint>();
+  /** Describes each work that fails `health`, by the keeper of its lease. */
+  readonly stuckWork = new Map<object, string>();
   /** The running jobs, lock callbacks and calls of `lead`, and how long `close` waits for each. */
   readonly #supervised = new Map<Promise<unknown>, number>();
   /** Each aborts that many milliseconds after `closing`. */
@@ -44,11 +48,13 @@ export class Session {
 
   constructor(readonly settings: Settings) {
     this.cluster = new Cluster(
-      new Roster(settings.members),
+      new Roster(settings.members, settings.log),
+      settings.log,
       settings.isImplicit,
       settings.implicitNamespace,
     );
     this.namespace = settings.namespace;
+    this.log = settings.log;
     this.janitor = new Janitor(this.cluster, this.open.signal, this.cleanup.signal);
     this.shutdownBudget = new ShutdownBudget(settings.timeoutMs);
   }

@@ -22,7 +22,6 @@ import {
 } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
 import { messageOf } from "../runtime/thrown.js";
-import { warn } from "../runtime/warnings.js";
 import { checkKeys } from "../settings/arguments.js";
 import type { Session } from "./session.js";
 
@@ -101,11 +100,14 @@ export async function* watch(
       // The member has answered a hello between any two streams, so it is not the silent one.
       if (count >= SILENT_STREAMS_MAX) {
         const message = `${text} answers requests, but delivers no watch: turn off response buffering in its proxy`;
-        warn("TENURE_WATCH", message);
+        session.log.warn("TENURE_WATCH", message);
         throw new UnavailableError(message);
       }
       if (++failures === WATCH_FAILURES_QUIET)
-        warn("TENURE_WATCH", `a watch is interrupted; still trying: ${text}: ${messageOf(error)}`);
+        session.log.warn(
+          "TENURE_WATCH",
+          `a watch is interrupted; still trying: ${text}: ${messageOf(error)}`,
+        );
       retries += 1;
       const pause = problemOf(error)?.retry_after_ms || cluster.backoff(retries, true);
       await sleepUntil(now() + pause, scope.signal);

@@ -4,7 +4,6 @@
 import { LeaseLostError } from "../errors.js";
 import type { Work } from "../lease.js";
 import { onAbort } from "../runtime/abort.js";
-import { Scope } from "../runtime/scope.js";
 import { unwrapLoss } from "../runtime/thrown.js";
 import { Cancellation } from "./cancellation.js";
 import { HeldLease, throwIfLost } from "./held-lease.js";
@@ -12,6 +11,7 @@ import type { Keeper } from "./keeper.js";
 import { enclose, isSupervised } from "./nesting.js";
 import { noteThrownByWork } from "./not-acquired.js";
 import type { Session } from "./session.js";
+import { Watchdog } from "./watchdog.js";
 
 /** Takes a lease, runs `work`, and then gives up the lease. */
 export async function runUnder<T>(
@@ -42,19 +42,21 @@ export async function runUnder<T>(
 async function runCallback<T>(keeper: Keeper, closing: AbortSignal, work: Work<T>): Promise<T> {
   closing.throwIfAborted();
   const { name, token } = keeper.grant;
-  const cancellation = new Cancellation(keeper, []);
-  const ending = new Scope(keeper.ending, cancellation);
-  ending.checkOnRead(() => keeper.check());
+  const cancellation = new Cancellation(keeper);
+  const { ending } = cancellation;
   using listener = onAbort(closing, () =>
     cancellation.abort(new LeaseLostError(name, token, "closed")),
   );
   const lease = new HeldLease(keeper, cancellation, ending);
   try {
+    if (cancellation.reason !== undefined) cancellation.throwIfAborted();
+    using watchdog = new Watchdog(keeper, cancellation);
     const result = await enclose(keeper, work, lease);
-    // A callback without a signal cannot have stopped early, so its result is complete.
-    const hasTakenSignal = cancellation.hasSignal || ending.hasSignal;
-    if (hasTakenSignal && cancellation.reason instanceof LeaseLostError) throw cancellation.reason;
-    return result;
+    const { reason } = cancellation;
+    if (!(reason instanceof LeaseLostError)) return result;
+    // `close` puts no lease at risk, and a callback without a signal cannot have stopped early.
+    if (reason.why === "closed" && !cancellation.hasSignal && !ending.hasSignal) return result;
+    throw reason;
   } finally {
     keeper.releasesOnLoss = true;
     // Belief must end before `close` continues, which would count the lease as lost.

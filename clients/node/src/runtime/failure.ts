@@ -1,4 +1,4 @@
-// Says in a few words why a job or a shard's work has failed. The cluster stores this text, so it
+// Says in a few words why a work has failed. The cluster stores this text, so it
 // has a message, which can hold secrets, only on request.
 
 import { CAUSES_MAX, REASON_PART_MAX } from "./limits.js";

@@ -132,6 +132,17 @@ export const WAIT_SLACK = 2_000;
 /** The longest time between two attempts of a release with a cooldown. */
 export const COOLDOWN_RETRY_MAX = 1_000;
 
+// Times of all work; see docs/reference/clients.md.
+/** The pause before a failed leader or shard starts again. */
+export const RESTART_DEFAULT = 5_000;
+/** How long a call with `everyMs` may continue at a shutdown or a move. */
+export const CALL_FINISH = 3_000;
+/** Work is stuck this long after it was asked to stop. A call with `everyMs` is slow after it. */
+export const STOP_PATIENCE = 60_000;
+/** Work is stuck this long after the loss of its lease. */
+export const LOSS_PATIENCE = 1_000;
+export const STUCK_REPORT_INTERVAL = 20_000;
+
 // Times of jobs; see docs/internals/writing-a-client.md.
 /** How long the cluster remembers a success of `onceFor`. */
 export const REMEMBER_DEFAULT = 30 * DAY;
@@ -163,8 +174,6 @@ export const SHARD_WAITERS_MAX = 32;
 export const SHARD_POLL_MIN = 100;
 /** The same after an error. A member that asks for a longer time is busy. */
 export const SHARD_POLL = 1_000;
-/** The default pause before a work starts again. */
-export const SHARD_RESTART_DEFAULT = 5_000;
 /** A work that has run for this long no longer counts as failing. */
 export const SHARD_RECOVERY = 300_000;
 

@@ -71,7 +71,7 @@ export class Scope implements LightSignal {
   }
 
   /** Aborts the scope `ms` after `parent`, with its reason. */
-  follow(parent: AbortSignal | undefined, ms: number): this {
+  follow(parent: Signal | undefined, ms: number): this {
     if (!parent || this.aborted) return this;
     const abortLater = async (): Promise<void> => {
       if (ms > 0) await sleepUntil(now() + ms, this, { ref: false });

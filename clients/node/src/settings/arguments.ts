@@ -3,19 +3,18 @@
 import { inspect } from "node:util";
 import { usageError } from "../errors.js";
 import type { LeaseState } from "../messages.js";
-import type { JobOptions, LockOptions } from "../options.js";
+import type { JobOptions, LockOptions, TermOptions } from "../options.js";
 import { now } from "../runtime/clock.js";
 import { SLOTS_MAX, TTL_DEFAULT, TTL_MAX, TTL_MIN } from "../runtime/limits.js";
 import type { SharedRead } from "../runtime/shared-read.js";
 
 /** Checked options, with their defaults. */
-export interface Terms extends LockOptions, JobOptions {
+export interface Terms extends LockOptions, JobOptions, TermOptions {
   ttlMs: number;
   /** The start of the call plus `timeoutMs`, or Infinity. */
   waitEnd: number;
   maxTimeMs?: number;
   finishWithinMs?: number;
-  restartAfterMs?: number;
   /** The call is a campaign, or `shards`. */
   standby?: boolean;
   /** The caller holds another lease while it waits, so this call goes before those that begin. */
@@ -29,7 +28,7 @@ export interface Terms extends LockOptions, JobOptions {
 /** `extra` lists the valid options besides those of `LeaseOptions`. */
 export function parseTerms(options: Partial<Terms>, ...extra: string[]): Terms {
   checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", "independent", ...extra]);
-  const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots, stopMarginMs = 0 } = options;
+  const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots } = options;
   if (!isInRange(ttlMs, TTL_MIN, TTL_MAX)) {
     const remedy = `use 1000 to ${TTL_MAX} milliseconds; a namespace can lower the minimum to ${TTL_MIN}`;
     throw usageError(`ttlMs ${inspect(ttlMs)} is out of range: ${remedy}`, "bad_ttl");
@@ -38,7 +37,6 @@ export function parseTerms(options: Partial<Terms>, ...extra: string[]): Terms {
     throw usageError("signal must be an AbortSignal, such as controller.signal");
   }
   checkRange("timeoutMs", timeoutMs, 0, Infinity);
-  checkRange(`with ttlMs ${ttlMs}, stopMarginMs`, stopMarginMs, 0, ttlMs / 2);
   checkRange("maxTimeMs", options.maxTimeMs ?? Infinity, 1, Infinity);
   if (slots !== undefined) checkRange("slots", slots, 1, SLOTS_MAX);
   return {
@@ -47,6 +45,14 @@ export function parseTerms(options: Partial<Terms>, ...extra: string[]): Terms {
     holder: holder === undefined ? undefined : parseName("holder", holder),
     waitEnd: now() + timeoutMs,
   };
+}
+
+/** Like `parseTerms`, for a call that takes work. */
+export function parseWorkTerms(options: Partial<Terms>, ...extra: string[]): Terms {
+  const terms = parseTerms(options, "stopMarginMs", ...extra);
+  const { ttlMs, stopMarginMs = ttlMs / 5 } = terms;
+  checkRange(`with ttlMs ${ttlMs}, stopMarginMs`, stopMarginMs, 0, ttlMs / 2);
+  return { ...terms, stopMarginMs };
 }
 
 /** Whether the call may start another wait. */

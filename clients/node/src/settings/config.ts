@@ -1,6 +1,7 @@
 import { usageError } from "../errors.js";
 import type { ConnectOptions, TlsFiles } from "../options.js";
 import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "../runtime/limits.js";
+import { Log } from "../runtime/log.js";
 import { messageOf } from "../runtime/thrown.js";
 import { type AccessFile, loadAccessFile, waitForAccessFile } from "./access-file.js";
 import { checkKeys, checkRange, parseName } from "./arguments.js";
@@ -28,6 +29,7 @@ export interface Settings {
   holder: string | undefined;
   /** The request timeout. */
   timeoutMs: number;
+  log: Log;
 }
 
 /** Where the members are, and how the client authenticates. */
@@ -51,6 +53,7 @@ const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
   "keyFile",
   "secureContext",
   "requestTimeoutMs",
+  "logger",
 ];
 
 /**
@@ -68,6 +71,7 @@ export function configure(
   checkKeys(options, CONNECT_OPTIONS);
   const { requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT } = options;
   checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
+  const log = parseLogger(options);
   checkVariables(env);
   if (awaitsFile) waitForAccessFile(env.TENURE_ACCESS_FILE, requestTimeoutMs);
   const access = loadAccessFile(env.TENURE_ACCESS_FILE);
@@ -79,10 +83,18 @@ export function configure(
     namespace: parseName("namespace", namespace),
     holder: holder === undefined ? undefined : parseName("holder", holder),
     timeoutMs: requestTimeoutMs,
-    members: configureMembers(options, env, access),
+    log,
+    members: configureMembers(options, env, log, access),
     isImplicit: options.endpoints == null,
     implicitNamespace: options.namespace === undefined ? namespace : undefined,
   };
+}
+
+function parseLogger({ logger }: ConnectOptions): Log {
+  if (logger === undefined) return new Log();
+  if (typeof logger?.warn === "function" && typeof logger.error === "function")
+    return new Log(logger);
+  throw usageError("logger must have the methods warn and error, as console does");
 }
 
 function defaultNamespace(env: NodeJS.ProcessEnv, access?: AccessFile): string {
@@ -118,6 +130,7 @@ function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): stri
 function configureMembers(
   options: ConnectOptions,
   env: NodeJS.ProcessEnv,
+  log: Log,
   access?: AccessFile,
 ): MemberSource {
   try {
@@ -130,13 +143,13 @@ function configureMembers(
       : parseEndpoints(source, String(list ?? "127.0.0.1:7400"));
     const { certFile = env.TENURE_CERT, secureContext } = options;
     const hasCertificate = Boolean(certFile) && !secureContext;
-    let token = loadToken(options.credential, env);
-    if (access && !hasCertificate) token ??= followToken(access.token);
+    let token = loadToken(options.credential, env, log);
+    if (access && !hasCertificate) token ??= followToken(access.token, log);
     if (token) rejectExposed(endpoints);
-    const tls = tlsSource(options, env, endpoints, access);
+    const tls = tlsSource(options, env, endpoints, log, access);
     return {
       endpoints,
-      updates: field && followEndpoints(field, endpoints),
+      updates: field && followEndpoints(field, endpoints, log),
       token,
       tls,
     };
@@ -149,6 +162,7 @@ function tlsSource(
   options: ConnectOptions,
   env: NodeJS.ProcessEnv,
   endpoints: Endpoint[],
+  log: Log,
   access?: AccessFile,
 ): TlsSource | undefined {
   const file = (option: keyof TlsFiles, variable: string): FileSetting | undefined => {
@@ -163,7 +177,7 @@ function tlsSource(
   if (endpoints.some((endpoint) => endpoint.usesTls)) {
     return secureContext
       ? Refreshed.of(secureContext)
-      : reloadingTls({ ca, cert, key }, access?.ca);
+      : reloadingTls({ ca, cert, key }, log, access?.ca);
   }
   if (secureContext || ca || cert || key) {
     throw new Error("certificates are set, but no endpoint uses TLS: add https://, or unset them");

@@ -2,8 +2,8 @@
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { type SecureContext, createSecureContext } from "node:tls";
+import type { Log } from "../runtime/log.js";
 import { messageOf } from "../runtime/thrown.js";
-import { warn, warnOnce } from "../runtime/warnings.js";
 import { type FileCopy, type FileSetting, isRegular, readLater, readNow } from "./files.js";
 import { checkMode } from "./permissions.js";
 import { Refreshed } from "./refreshed.js";
@@ -30,26 +30,27 @@ export interface Field {
 export function loadToken(
   given: string | undefined,
   env: NodeJS.ProcessEnv,
+  log: Log,
 ): TokenSource | undefined {
   const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE } = env;
-  if (given !== undefined) return fixedToken("the option credential", given);
-  if (TENURE_CREDENTIAL) return fixedToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
-  return TENURE_TOKEN_FILE ? reloadingToken(TENURE_TOKEN_FILE) : undefined;
+  if (given !== undefined) return fixedToken("the option credential", given, log);
+  if (TENURE_CREDENTIAL) return fixedToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL, log);
+  return TENURE_TOKEN_FILE ? reloadingToken(TENURE_TOKEN_FILE, log) : undefined;
 }
 
-function fixedToken(source: string, text: string): TokenSource {
+function fixedToken(source: string, text: string, log: Log): TokenSource {
   // `trim` also drops the byte-order mark of a file that the program has read itself.
   const token = parseToken(source, String(text).trim());
-  warnIfExpiring(source, token);
+  warnIfExpiring(source, token, log);
   return Refreshed.of(token);
 }
 
 /** Warns if a token that the client cannot replace is a JWT. */
-function warnIfExpiring(source: string, token: string): void {
+function warnIfExpiring(source: string, token: string, log: Log): void {
   const expiry = expiryOf(token);
   if (expiry === undefined) return;
   const left = Math.round(expiry - Date.now() / 1000);
-  warnOnce(
+  log.warnOnce(
     "TENURE_JWT",
     `the JWT in ${source} ${left > 0 ? `expires in ${left} s` : `expired ${-left} s ago`}, and the ` +
       "client cannot replace it, so no lease outlasts it: set TENURE_TOKEN_FILE to a file that is renewed",
@@ -68,21 +69,21 @@ function expiryOf(token: string): number | undefined {
   }
 }
 
-function reloadingToken(path: string): TokenSource {
+function reloadingToken(path: string, log: Log): TokenSource {
   const source = "TENURE_TOKEN_FILE";
   const file = readNow({ setting: source, path });
   const first = parseToken(source, secretText(file));
   // A pipe has no second content, and a read that waits for one keeps the process alive.
-  if (!isRegular(file)) return fixedToken(source, first);
+  if (!isRegular(file)) return fixedToken(source, first, log);
   const read = async (): Promise<string> => {
     const [copy] = await readLater([file]);
     return parseToken(source, secretText(copy!));
   };
-  return followToken({ source, first, read });
+  return followToken({ source, first, read }, log);
 }
 
 /** The source keeps its previous token while the file is unusable, as during a rotation. */
-export function followToken({ source, first, read }: Field): TokenSource {
+export function followToken({ source, first, read }: Field, log: Log): TokenSource {
   let current = first;
   return new Refreshed(current, async () => {
     try {
@@ -91,7 +92,7 @@ export function followToken({ source, first, read }: Field): TokenSource {
         throw new Error(`${source} has no complete token`);
       current = token;
     } catch (error) {
-      warnOnce("TENURE_TOKEN_FILE", `keeping the previous token: ${messageOf(error)}`);
+      log.warnOnce("TENURE_TOKEN_FILE", `keeping the previous token: ${messageOf(error)}`);
     }
     return current;
   });
@@ -124,6 +125,7 @@ interface LoadedTls {
  */
 export function reloadingTls(
   { ca, cert, key }: { ca?: FileSetting; cert?: FileSetting; key?: FileSetting },
+  log: Log,
   defaultCa?: Field,
 ): TlsSource {
   if (!ca && !defaultCa)
@@ -153,7 +155,7 @@ export function reloadingTls(
       hasWarned = false;
     } catch (error) {
       if (!hasWarned)
-        warn("TENURE_CERTIFICATES", `keeping the previous certificates: ${messageOf(error)}`);
+        log.warn("TENURE_CERTIFICATES", `keeping the previous certificates: ${messageOf(error)}`);
       hasWarned = true;
     }
     return current.context;

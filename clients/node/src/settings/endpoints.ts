@@ -1,8 +1,8 @@
 // Parses the endpoints of a cluster, and follows those of an access file.
 
 import { isIPv4 } from "node:net";
+import type { Log } from "../runtime/log.js";
 import { messageOf } from "../runtime/thrown.js";
-import { warnOnce } from "../runtime/warnings.js";
 import type { Field } from "./credentials.js";
 import { Refreshed } from "./refreshed.js";
 
@@ -40,7 +40,11 @@ export function parseEndpoint(text: string): Endpoint | undefined {
 }
 
 /** The source keeps its previous endpoints while the file is unusable. */
-export function followEndpoints({ source, read }: Field, first: Endpoint[]): Refreshed<Endpoint[]> {
+export function followEndpoints(
+  { source, read }: Field,
+  first: Endpoint[],
+  log: Log,
+): Refreshed<Endpoint[]> {
   const schemes = new Set(first.map(({ usesTls }) => usesTls));
   return new Refreshed(first, async () => {
     const list = await read(); // The token's source warns of an unusable file.
@@ -50,7 +54,7 @@ export function followEndpoints({ source, read }: Field, first: Endpoint[]): Ref
       if (endpoints.every(({ usesTls }) => schemes.has(usesTls))) return endpoints;
       throw new Error(`${source} turns TLS on or off: restart the program to use it`);
     } catch (error) {
-      warnOnce("TENURE_ENDPOINTS", `keeping the previous endpoints: ${messageOf(error)}`);
+      log.warnOnce("TENURE_ENDPOINTS", `keeping the previous endpoints: ${messageOf(error)}`);
       throw error;
     }
   });

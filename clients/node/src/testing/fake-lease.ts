@@ -1,9 +1,12 @@
 import { LeaseLostError, RefusedError } from "../errors.js";
-import type { Lease, ReleaseOptions } from "../lease.js";
+import type { Lease, ReleaseOptions, Shard } from "../lease.js";
 
 type Fields = Partial<Pick<Lease, "name" | "holder" | "token" | "slot">>;
 
-/** A lease without a server. It is held until the test calls `lose`, or the work releases it. */
+/**
+ * A lease without a server, for the work of a leader, job or lock. It is held until the test calls
+ * `lose`, or the work releases it.
+ */
 export class FakeLease implements Lease {
   readonly name: string;
   readonly holder: string;
@@ -15,6 +18,8 @@ export class FakeLease implements Lease {
   value: string | undefined;
   /** The options of `release`, or the successor of `transfer`, once the work has called either. */
   released: (ReleaseOptions & { to?: string }) | undefined;
+  /** Why the lease has ended, if it has. */
+  private endReason: Error | undefined;
   private readonly controllers = { signal: new AbortController(), ending: new AbortController() };
 
   constructor({ name = "lease", holder = "holder", token = BigInt(1), slot }: Fields = {}) {
@@ -27,7 +32,7 @@ export class FakeLease implements Lease {
   }
 
   get held(): boolean {
-    return !this.signal.aborted;
+    return !this.endReason;
   }
 
   get remainingMs(): number {
@@ -38,10 +43,12 @@ export class FakeLease implements Lease {
     return this.held ? 1 : 0;
   }
 
-  /** Aborts `ending`. The lease stays held. */
+  /** Aborts `ending` and `signal`, which asks the work to stop. The lease stays held. */
   revoke(): void {
     const message = `lease "${this.name}" was revoked`;
-    this.controllers.ending.abort(new RefusedError(message, { code: "ending", message }));
+    const problem = { code: "ending", message } as const;
+    this.controllers.signal.abort(new LeaseLostError(this.name, this.token, problem));
+    this.controllers.ending.abort(new RefusedError(message, problem));
   }
 
   /** Ends the lease with a `LeaseLostError`. */
@@ -51,20 +58,20 @@ export class FakeLease implements Lease {
   }
 
   setValue(value: string): Promise<void> {
-    if (!this.held) return Promise.reject(this.signal.reason as Error);
+    if (this.endReason) return Promise.reject(this.endReason);
     this.value = value;
     return Promise.resolve();
   }
 
   release(options: ReleaseOptions = {}): Promise<void> {
-    if (this.signal.reason instanceof LeaseLostError) return Promise.reject(this.signal.reason);
+    if (this.endReason instanceof LeaseLostError) return Promise.reject(this.endReason);
     this.released ??= options;
     this.end(new DOMException(`lease "${this.name}" was released`, "AbortError"));
     return Promise.resolve();
   }
 
   async transfer(to: string): Promise<void> {
-    this.signal.throwIfAborted();
+    if (this.endReason) throw this.endReason;
     this.released = { to };
     await this.release();
   }
@@ -74,7 +81,17 @@ export class FakeLease implements Lease {
   }
 
   private end(reason: Error): void {
+    this.endReason ??= reason;
     this.controllers.signal.abort(reason);
     this.controllers.ending.abort(reason);
+  }
+}
+
+/** A `FakeLease` for the work of `shards`. Its default slot is 0. */
+export class FakeShard extends FakeLease implements Shard {
+  declare readonly slot: number;
+
+  constructor({ slot = 0, name = `shards/${slot}`, ...fields }: Fields = {}) {
+    super({ ...fields, name, slot });
   }
 }
