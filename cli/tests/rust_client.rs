@@ -1,4 +1,4 @@
-//! The Rust client's elections and test kit, against a real server.
+//! The Rust client's elections, locks and test kit, against a real server.
 
 use std::future::pending;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use support::binary;
 use tenure_client::testing::TestServer;
 use tenure_client::{
     Acquire, Code, Election, Error, GetQueue, LeaseSet, LossReason, OnceOptions, Revoke, Session, Term,
+    Unavailable, Watch, What,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -130,7 +131,7 @@ async fn lead_campaigns_again_after_a_loss_and_a_revoke() {
     let rival = in_time(session.hold(Acquire::new(NAME, "rival"))).await.unwrap();
     assert!(waiters(&session).await.is_empty(), "the next campaign must wait for the work");
     rival.release().await.unwrap();
-    finish.send(Err(Error::Unavailable(tenure_client::Unavailable::Closed))).unwrap();
+    finish.send(Err(Error::Unavailable(Unavailable::Closed))).unwrap();
 
     let (second, finish) = service.next_work().await;
     revoke(&session, second.token()).await;
@@ -214,6 +215,96 @@ async fn lead_outlasts_an_outage_and_a_cooldown() {
     until(async || !election.health().connected).await;
     server.resume().unwrap();
     assert!(service.next_work().await.0.token() > term.token());
+}
+
+#[tokio::test]
+async fn failed_leader_publishes_the_errors_type_unless_it_has_a_value() {
+    let (_server, session) = start().await;
+    let election = election(&session, "h").restart_after(Duration::ZERO);
+    let after = Some(session.get("default", NAME).await.unwrap().revision);
+    let watch = Watch { namespace: "default".to_owned(), name: Some(NAME.to_owned()), prefix: None, after };
+    let mut watcher = session.watch(watch).await.unwrap();
+    let mut terms = 0;
+    let work = |term: Term| {
+        terms += 1;
+        let number = terms;
+        async move {
+            match number {
+                1 => term.set_value("mine").await?,
+                2 => panic!("a secret"),
+                3 => {}
+                _ => return term.set_value("last").await,
+            }
+            Err(Error::Unavailable(Unavailable::Closed))
+        }
+    };
+    assert_eq!(in_time(election.lead(pending::<()>(), work)).await, Ok(Some(())));
+    let mut values = Vec::new();
+    while values.last().is_none_or(|value| value != "last") {
+        if let What::Valued(valued) = in_time(watcher.next()).await.unwrap().unwrap().what {
+            values.push(valued.value);
+        }
+    }
+    assert_eq!(values, ["mine", "failing: panic", "failing: tenure_client::error::Error", "last"]);
+}
+
+#[tokio::test]
+async fn panic_of_a_locks_work_continues_after_the_release() {
+    let (_server, session) = start().await;
+    let (sender, kept) = oneshot::channel();
+    let work = async |term: Term| -> Result<(), Error> {
+        sender.send(term).unwrap();
+        panic!("a bug")
+    };
+    let own = session.clone();
+    let task = tokio::spawn(async move { own.with_lock(Acquire::new(NAME, "h"), work).await });
+    assert!(in_time(task).await.unwrap_err().is_panic());
+    assert_eq!(held_token(&session).await, None);
+    assert!(kept.await.unwrap().is_cancelled());
+}
+
+#[tokio::test]
+async fn loss_that_only_the_release_reveals_fails_a_lock() {
+    let (server, session) = start().await;
+    let acquire = Acquire { ttl: Duration::from_secs(300), ..Acquire::new(NAME, "h") };
+    let work = async |_: Term| server.lose_in("default", NAME).await.map(drop);
+    let outcome = in_time(session.with_lock(acquire, work)).await;
+    assert!(matches!(&outcome, Err(Error::Refused(problem)) if problem.code == Code::Lost), "{outcome:?}");
+}
+
+#[tokio::test]
+async fn dropped_lock_is_held_until_the_tasks_of_its_work_end() {
+    let (_server, session) = start().await;
+    let (sender, started) = oneshot::channel();
+    let work = async |term: Term| {
+        sender.send(term).unwrap();
+        pending::<Result<(), Error>>().await
+    };
+    let term = tokio::select! {
+        outcome = session.with_lock(Acquire::new(NAME, "h"), work) => panic!("{outcome:?}"),
+        term = in_time(started) => term.unwrap(),
+    };
+    assert!(term.is_cancelled());
+    assert_eq!(held_token(&session).await, Some(term.token()));
+    drop(term);
+    until(async || held_token(&session).await.is_none()).await;
+}
+
+#[tokio::test]
+async fn close_fails_a_running_lock_and_a_waiting_one() {
+    let (_server, session) = start().await;
+    let work = async |term: Term| {
+        term.cancelled().await;
+        Ok::<(), Error>(())
+    };
+    let lock = || in_time(session.with_lock(Acquire::new(NAME, "h"), work));
+    let (first, second, ()) = tokio::join!(lock(), lock(), async {
+        until(async || waiters(&session).await == ["h"]).await;
+        session.clone().close().await;
+    });
+    let closed = Err(Error::Unavailable(Unavailable::Closed));
+    assert_eq!([&first, &second], [&closed; 2]);
+    assert!(session.health().healthy);
 }
 
 #[tokio::test]

@@ -14,8 +14,7 @@ use tokio::time::sleep;
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: election HOLDER")?;
     let session = Session::open(Options::from_env()?)?.with_holder(&holder);
-    let election =
-        session.election("leader").ttl(Duration::from_secs(5)).restart_after(Duration::from_secs(5));
+    let election = session.election("leader").ttl(Duration::from_secs(5));
     election.lead(tokio::signal::ctrl_c(), |term| work(&holder, term)).await?;
     session.close().await;
     Ok(())

@@ -25,7 +25,7 @@ async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     let mut sigterm = signal(SignalKind::terminate())?;
     let session = Session::open(Options::from_env()?)?;
     let election = session.election("billing/leader").ttl(Duration::from_secs(5));
-    election.restart_after(Duration::from_secs(2)).lead(sigterm.recv(), work).await?;
+    election.lead(sigterm.recv(), work).await?;
     // Tells the cluster that a follower has left the queue.
     session.close().await;
     Ok(())

@@ -13,7 +13,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use tenure_client::{Acquire, Election, Options, ScheduledRun, Session, Term, lease_name};
+use tenure_client::{Acquire, Options, ScheduledRun, Session, Term, lease_name};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Semaphore;
@@ -25,7 +25,7 @@ type Outcome<T = ()> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Outcome {
     let session = Session::open(Options::from_env()?)?;
-    let election = session.election("billing/leader").restart_after(Duration::from_secs(2));
+    let election = session.election("billing/leader");
     let job = session
         .schedule("billing/report", "* * * * *", "UTC")
         .attempts(4)
@@ -33,7 +33,7 @@ async fn main() -> Outcome {
         .finish_within(Duration::from_secs(20));
     let routes = Router::new()
         .route("/charge/{account}", post(handle_charge).with_state(session.clone()))
-        .route("/healthz", get(healthz).with_state(election.clone()));
+        .route("/healthz", get(healthz).with_state(session.clone()));
     let port = std::env::var("PORT").unwrap_or("8080".into());
     let listener = TcpListener::bind(format!("127.0.0.1:{port}")).await?;
     tokio::try_join!(
@@ -68,9 +68,12 @@ async fn report(run: ScheduledRun) -> Outcome {
 async fn charge(session: Session, account: String) -> Outcome {
     let holder = session.default_holder().await?;
     let acquire = Acquire::new(lease_name("billing", &["account", &account]), holder);
-    let guard = session.hold_queued(Acquire { timeout: Some(Duration::from_secs(30)), ..acquire }).await?;
-    execute("INSERT INTO charges VALUES ($1, $2)", &[&account, &i64::try_from(guard.token())?]).await?;
-    Ok(guard.release().await?)
+    let acquire = Acquire { timeout: Some(Duration::from_secs(30)), ..acquire };
+    session.with_lock(acquire, |term| debit(&account, term)).await
+}
+
+async fn debit(account: &str, term: Term) -> Outcome {
+    execute("INSERT INTO charges VALUES ($1, $2)", &[&account, &i64::try_from(term.token())?]).await
 }
 
 async fn handle_charge(State(session): State<Session>, Path(account): Path<String>) -> StatusCode {
@@ -83,8 +86,8 @@ async fn handle_charge(State(session): State<Session>, Path(account): Path<Strin
     StatusCode::OK
 }
 
-async fn healthz(State(election): State<Election>) -> StatusCode {
-    if election.health().healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
+async fn healthz(State(session): State<Session>) -> StatusCode {
+    if session.health().healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
 }
 
 async fn execute(statement: &str, values: &[&(dyn ToSql + Sync)]) -> Outcome {

@@ -1,4 +1,4 @@
-//! Lets jobs, and the running calls of `Election::lead`, end before their session closes.
+//! Lets the work of leaders, jobs, shards and locks end before their session closes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -46,6 +46,12 @@ impl Closing {
     /// Resolves when the program begins to close the session.
     pub(crate) async fn requested(&self) {
         self.until(|| self.is_requested()).await;
+    }
+
+    /// Resolves when a close has cancelled all work, also that of schedules with time to finish.
+    pub(crate) async fn all_cancelled(&self) {
+        self.requested().await;
+        tokio::time::sleep(Duration::from_millis(self.finish_within_ms.load(Ordering::SeqCst))).await;
     }
 
     /// Asks the registered calls to end, and waits for them. Returns false if some outlast the wait.

@@ -12,6 +12,7 @@
 //! happens within a second of the resume.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::calls::Call;
@@ -36,6 +37,8 @@ pub struct Guard {
     detached: bool,
     /// Whether noticing an expiry releases the grant, which may still exist in the cluster.
     pub(crate) releases_on_expiry: bool,
+    /// Whether the latest call of `set_value` had a value other than the empty one.
+    pub(crate) has_set_value: AtomicBool,
 }
 
 impl Session {
@@ -66,6 +69,8 @@ impl Session {
     /// Acquires a lease, and extends it automatically until the guard is dropped. The tasks of one
     /// session queue for a lease like separate processes. A task that already holds the lease waits
     /// for itself.
+    ///
+    /// Prefer [`Session::with_lock`], which asks the work to stop before a loss.
     pub async fn hold_queued(&self, acquire: Acquire) -> Result<Guard, Error> {
         self.queue_for(acquire, None, None).await
     }
@@ -107,7 +112,13 @@ impl Session {
     /// releasing or dropping one ends the grant for all.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
-        Guard { session: self.clone(), grant, detached: false, releases_on_expiry: true }
+        Guard {
+            session: self.clone(),
+            grant,
+            detached: false,
+            releases_on_expiry: true,
+            has_set_value: AtomicBool::new(false),
+        }
     }
 }
 
@@ -155,7 +166,9 @@ impl Guard {
             return Err(Error::Refused(wire::Problem::new(wire::Code::Lost, message)));
         }
         let extend = self.grant.extend_call(self.session.shared.instance, self.grant.ttl());
-        let call = Call::Extend(wire::Extend { value: Some(value.into()), ..extend });
+        let value = value.into();
+        self.has_set_value.store(!value.is_empty(), Ordering::Relaxed);
+        let call = Call::Extend(wire::Extend { value: Some(value), ..extend });
         let result = self.session.grant(call, Some(within), Some(self.grant.validity.clone())).await;
         if matches!(&result, Err(Error::Refused(problem)) if problem.code == wire::Code::Ending) {
             self.grant.validity.set_extend_refusal(LossReason::Revoked { reason: None });

@@ -12,8 +12,7 @@
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let session = Session::open(Options::from_env()?)?;
 //!     // Campaigns and runs the work in each term, until Ctrl-C.
-//!     let election = session.election("app/leader").restart_after(std::time::Duration::from_secs(5));
-//!     election.lead(tokio::signal::ctrl_c(), work).await?;
+//!     session.election("app/leader").lead(tokio::signal::ctrl_c(), work).await?;
 //!     Ok(())
 //! }
 //!
@@ -32,17 +31,12 @@
 //! # Locks
 //!
 //! ```no_run
-//! # use tenure_client::{Acquire, Error, Session};
-//! # async fn deploy(_: u64) -> Result<(), Error> { Ok(()) }
-//! # async fn example(session: Session) -> Result<(), Box<dyn std::error::Error>> {
+//! # use tenure_client::{Acquire, Error, Session, Term};
+//! # async fn deploy(_: Term) -> Result<(), Error> { Ok(()) }
+//! # async fn example(session: Session) -> Result<(), Error> {
 //! let holder = session.default_holder().await?;
-//! let guard = session.hold_queued(Acquire::new("deploy", holder)).await?;
-//! tokio::select! {
-//!     biased;
-//!     why = guard.lost() => return Err(why.to_string().into()),
-//!     result = deploy(guard.token()) => result?,
-//! }
-//! guard.release().await?;
+//! // `deploy` must end when its term is cancelled. The call fails if the lease is lost.
+//! session.with_lock(Acquire::new("deploy", holder), deploy).await?;
 //! # Ok(()) }
 //! ```
 //!
@@ -67,12 +61,13 @@
 //! | [`Namespace`] | the environment's namespace, for calls that take one as an argument |
 //! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
 //! | [`Guard`] | a lease that is extended automatically, and released on drop |
-//! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life |
+//! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life. The work of [`Session::with_lock`] also gets a term |
 //! | [`Shards`], [`Shard`] | shards that spread evenly over the workers; see [`Session::shards`] |
 //! | [`Grant`] | a lease that the program extends and releases itself |
 //! | [`LeaseSet`], [`Guards`] | several leases that are held together; see [`Session::hold_all`] |
 //! | [`Schedule`], [`ScheduledRun`] | a scheduled job; see [`Session::schedule`] |
 //! | [`Job`] | a job that runs once for a key, such as a version; see [`Session::once_for`] |
+//! | [`SessionHealth`] | whether any work is stuck; see [`Session::health`] |
 //! | [`Watcher`] | a stream of changes |
 //! | [`Error`] | a call was refused, the cluster was unavailable, or the outcome is unknown |
 //! | [`api::calls`], [`api::wire`] | all messages of the protocol |
@@ -152,8 +147,10 @@ mod token;
 mod transport;
 mod validity;
 mod warning;
+mod watchdog;
 mod watcher;
 mod work_failure;
+mod work_list;
 
 /// Compiles the examples in the user guide.
 #[cfg(doctest)]
@@ -195,4 +192,5 @@ pub use session::Session;
 pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles, TlsSettings};
 pub use token::{BEARER_START, Bearer, InvalidToken};
 pub use warning::leave_warnings_to_command;
+pub use watchdog::SessionHealth;
 pub use watcher::Watcher;

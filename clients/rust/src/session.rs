@@ -18,6 +18,7 @@ use crate::machine::steps::{Request, Response};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants};
 use crate::task::Task;
 use crate::validity::Validity;
+use crate::work_list::WorkList;
 use crate::{
     Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, Options, Step, StepOutput,
     Unavailable, Unknown, isolation, public_instance,
@@ -48,6 +49,7 @@ pub(crate) struct SessionState {
     pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
     pub(crate) generated_holder: OnceLock<Box<str>>,
     pub(crate) closing: Arc<Closing>,
+    pub(crate) work: WorkList,
     /// Limits how many schedules start at once. Most sessions have none.
     pub(crate) schedule_turns: OnceLock<Box<Semaphore>>,
     /// The endpoints that a test must not reach by accident, or that name its namespace.
@@ -144,6 +146,7 @@ impl Session {
             credential_holder: OnceLock::new(),
             generated_holder: OnceLock::new(),
             closing: Arc::default(),
+            work: WorkList::default(),
             schedule_turns: OnceLock::new(),
             implicit_endpoints,
         };
@@ -258,8 +261,8 @@ impl Session {
     /// unknown, and the session takes up to 2 s to release what they have won. If it misses a
     /// grant from the queue, that grant is unconfirmed and ends by itself.
     ///
-    /// It first cancels each [`Job`](crate::Job) and [`Election::lead`](crate::Election::lead), and
-    /// gives them up to 3 s to end their work and to release their leases.
+    /// It first cancels the work of leaders, jobs, shards and [locks](Session::with_lock), and gives
+    /// it up to 3 s to end and to release its leases.
     /// [`Schedule::finish_within`](crate::Schedule::finish_within) adds to that time. If some work takes
     /// longer, the session keeps extending its leases in the background until that work ends.
     /// That needs the runtime, so await the work before `main` returns.

@@ -9,17 +9,23 @@ use crate::{Error, Grant};
 
 /// Zero leaves the cancellation to the loss of the lease.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StopMargin(pub(crate) Duration);
+pub(crate) struct StopMargin(Duration);
 
 impl StopMargin {
+    /// The margin of work that has chosen none.
+    pub(crate) fn usual(ttl: Duration) -> StopMargin {
+        StopMargin(ttl / 5)
+    }
+
     /// A holder extends after about a third of the ttl. A larger margin would leave that extend no time.
-    pub(crate) fn check(self, ttl: Duration) -> Result<(), Error> {
-        if self.0 <= ttl / 2 {
-            return Ok(());
+    pub(crate) fn new(chosen: Option<Duration>, ttl: Duration) -> Result<StopMargin, Error> {
+        let Some(margin) = chosen else { return Ok(StopMargin::usual(ttl)) };
+        if margin <= ttl / 2 {
+            return Ok(StopMargin(margin));
         }
         let message = format!(
             "the stop margin {} exceeds half of the ttl {}. Nothing was done; use at most {}, or a longer ttl",
-            Span(millis(self.0)),
+            Span(millis(margin)),
             Span(millis(ttl)),
             Span(millis(ttl / 2))
         );

@@ -19,9 +19,14 @@ pub fn leave_warnings_to_command() {
     IS_COMMAND.store(true, Ordering::Relaxed);
 }
 
+/// Whether this process is the `tenure` command.
+pub(crate) fn is_command() -> bool {
+    IS_COMMAND.load(Ordering::Relaxed)
+}
+
 /// Like [`warn`], except in the `tenure` command.
 pub(crate) fn warn_in_library(message: &str) {
-    if !IS_COMMAND.load(Ordering::Relaxed) {
+    if !is_command() {
         warn(message);
     }
 }

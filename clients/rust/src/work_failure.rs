@@ -1,4 +1,4 @@
-//! Describes the error or the panic of the work of a schedule or a shard.
+//! Describes the error or the panic of the work of a leader, a schedule or a shard.
 
 use std::any::type_name;
 use std::fmt::Display;
@@ -16,10 +16,10 @@ pub(crate) struct WorkFailure {
 }
 
 impl WorkFailure {
-    /// Runs the work. Its panic would otherwise end the scheduler's task, which few programs watch.
-    pub(crate) async fn catch<E: Display, F>(work: impl FnOnce() -> F) -> Result<(), WorkFailure>
+    /// Runs the work. Its panic would otherwise end the caller's task, which few programs watch.
+    pub(crate) async fn catch<T, E: Display, F>(work: impl FnOnce() -> F) -> Result<T, WorkFailure>
     where
-        F: Future<Output = Result<(), E>>,
+        F: Future<Output = Result<T, E>>,
     {
         let attempt = async {
             work().await.map_err(|error| WorkFailure { kind: type_name::<E>(), message: error.to_string() })

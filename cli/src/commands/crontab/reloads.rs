@@ -76,7 +76,7 @@ impl Reloads {
             timeout: Some(self.cluster.patience),
             ..Acquire::new(&self.job, "")
         };
-        let options = OnceOptions::default().remember(Duration::from_secs(1));
+        let options = OnceOptions::default().remember(Duration::from_secs(1)).stop_margin(Duration::ZERO);
         // With a fixed key, a success would make the next report count as done.
         let key = wall_ms().to_string();
         if let Once::Due(job) = self.session.once_for(acquire, &key, options).await? {

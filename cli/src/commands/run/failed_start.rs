@@ -57,7 +57,7 @@ async fn record(
         (None, Some(cron)) if args.repeat => {
             session.register_job(&cron.request).await;
             // The default may exceed the namespace's limit.
-            let options = OnceOptions::default().remember(Duration::from_secs(1));
+            let options = OnceOptions::default().remember(Duration::from_secs(1)).stop_margin(Duration::ZERO);
             Some(session.once_for(acquire, STARTUP_KEY, options).await?)
         }
         (None, Some(cron)) => {

@@ -55,8 +55,8 @@ impl JobRequest {
     }
 
     fn new(args: &Run, key: String, options: OnceOptions, source: KeySource) -> Result<JobRequest, Failure> {
-        // The library only reports the time limit. The supervisor enforces it.
-        let options = options.max_time(args.max_time);
+        // The library only reports the time limit. The supervisor enforces it, and keeps the margin.
+        let options = options.max_time(args.max_time).stop_margin(Duration::ZERO);
         let marker = marker_name(&args.names[0], &key)?;
         Ok(JobRequest { key, marker, options, source })
     }

@@ -1,11 +1,11 @@
-//! The operations of elections.
+//! The operations of elections, and the lock that runs the same work.
 
 use serde_json::{Value, json};
 use tenure_client::{Election, Error, Leader, Term};
 use tokio_util::sync::CancellationToken;
 
 use crate::Driver;
-use crate::protocol::{Failure, describe_holder, duration, emit, number, stop_margin, text};
+use crate::protocol::{Failure, describe_holder, duration, emit, failure_of_work, number, text};
 
 /// The election of a `campaign` or `lead`.
 #[derive(Clone)]
@@ -18,6 +18,16 @@ impl Driver {
     pub(crate) async fn lead(&self, request: &Value) -> Result<Value, Failure> {
         let Candidate { election, shutdown } = self.add_candidate(request);
         election.lead(shutdown.cancelled(), |term| work(request, term)).await.map(|_| json!({}))
+    }
+
+    pub(crate) async fn with_lock(&self, request: &Value) -> Result<Value, Failure> {
+        let acquire = self.acquire(request).await?;
+        let locked = |term| work(request, term);
+        match request["slots"].as_u64() {
+            Some(slots) => self.session.with_slot(acquire, slots.try_into().unwrap(), locked).await?,
+            None => self.session.with_lock(acquire, locked).await?,
+        }
+        Ok(json!({}))
     }
 
     pub(crate) async fn use_election(&self, request: &Value) -> Result<Value, Error> {
@@ -51,7 +61,10 @@ impl Driver {
     }
 
     fn election(&self, request: &Value) -> Election {
-        let mut election = self.session.election(text(&request["name"])).stop_margin(stop_margin(request));
+        let mut election = self.session.election(text(&request["name"]));
+        if let Some(margin) = duration(&request["stop_margin_ms"]) {
+            election = election.stop_margin(margin);
+        }
         if let Some(ttl) = duration(&request["ttl_ms"]) {
             election = election.ttl(ttl);
         }
@@ -78,7 +91,10 @@ async fn work(request: &Value, term: Term) -> Result<(), Failure> {
     let report = |stage| emit(request, stage, term.token().to_string().into());
     report("started");
     if request["fail"] == true {
-        return Err(Failure::Work);
+        return Err(failure_of_work(request));
+    }
+    if request["returns"] == true {
+        return Ok(());
     }
     term.cancelled().await;
     report("cancelled");

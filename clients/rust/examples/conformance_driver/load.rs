@@ -5,7 +5,7 @@ use tenure_client::{Acquire, Error, ScheduledRun, Session};
 use tokio::task::JoinSet;
 
 use crate::Driver;
-use crate::protocol::{Failure, emit, number, text};
+use crate::protocol::{Failure, emit, failure_of_work, number, text};
 
 impl Driver {
     /// Gives each worker its own lease, and reports how each one ends.
@@ -40,5 +40,5 @@ async fn work(session: Session, request: Value, acquire: Acquire) -> Result<Stri
 
 async fn job(request: &Value, run: ScheduledRun) -> Result<(), Failure> {
     emit(request, "started", run.token().to_string().into());
-    if request["fail"] == true { Err(Failure::Work) } else { Ok(()) }
+    if request["fail"] == true { Err(failure_of_work(request)) } else { Ok(()) }
 }

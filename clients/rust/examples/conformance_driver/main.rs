@@ -101,6 +101,7 @@ impl Driver {
             "get" | "check" | "list" | "history" | "queue" | "revoke" | "watch" => {
                 Ok(self.inspect(request).await?)
             }
+            "health" if request["call"].is_null() => Ok(json!({"healthy": self.session.health().healthy})),
             "campaign" | "proclaim" | "resign" | "leader" | "observe" | "stop" | "health" => {
                 Ok(self.use_election(request).await?)
             }
@@ -119,6 +120,7 @@ impl Driver {
             "shards" => self.shards(request).await,
             "finish" => Ok(self.finish(request)),
             "lead" => self.lead(request).await,
+            "with_lock" => self.with_lock(request).await,
             "occurrence" => self.occurrence(request).await,
             _ => Err(Failure::Unsupported),
         }

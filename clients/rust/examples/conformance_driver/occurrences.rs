@@ -3,15 +3,17 @@
 use serde_json::Value;
 use tenure_client::{Once, OnceOptions};
 
-use crate::protocol::{Failure, duration, stop_margin, text};
+use crate::protocol::{Failure, duration, text};
 use crate::{Driver, Lock};
 
 impl Driver {
     pub(crate) async fn occurrence(&self, request: &Value) -> Result<Value, Failure> {
-        let options = OnceOptions::default()
+        let mut options = OnceOptions::default()
             .remember(duration(&request["remember_ms"]))
-            .stop_margin(stop_margin(request))
             .at_most_once(request["at_most_once"] == true);
+        if let Some(margin) = duration(&request["stop_margin_ms"]) {
+            options = options.stop_margin(margin);
+        }
         let acquire = self.acquire(request).await?;
         match self.session.once_for(acquire, text(&request["key"]), options).await {
             Ok(Once::Due(job)) => {

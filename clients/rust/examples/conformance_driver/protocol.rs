@@ -35,8 +35,10 @@ pub(crate) fn duration(field: &Value) -> Option<Duration> {
     field.as_u64().map(Duration::from_millis)
 }
 
-pub(crate) fn stop_margin(request: &Value) -> Duration {
-    duration(&request["stop_margin_ms"]).unwrap_or_default()
+/// The error of work that must fail, unless the request asks for a panic.
+pub(crate) fn failure_of_work(request: &Value) -> Failure {
+    assert!(request["panic"] != true, "{}", Failure::Work);
+    Failure::Work
 }
 
 pub(crate) fn describe_holder(holder: String, token: u64, value: Option<String>) -> Value {

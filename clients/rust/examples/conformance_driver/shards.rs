@@ -7,7 +7,7 @@ use tenure_client::Shard;
 use tokio_util::sync::CancellationToken;
 
 use crate::Driver;
-use crate::protocol::{Failure, duration, number, text};
+use crate::protocol::{Failure, duration, failure_of_work, number, text};
 
 impl Driver {
     pub(crate) async fn shards(&self, request: &Value) -> Result<Value, Failure> {
@@ -38,7 +38,7 @@ async fn work(request: &Value, shard: Shard) -> Result<(), Failure> {
     report("started");
     if request["fail_slot"] == shard.slot() {
         report("stopped");
-        return Err(Failure::Work);
+        return Err(failure_of_work(request));
     }
     shard.cancelled().await;
     report("cancelled");

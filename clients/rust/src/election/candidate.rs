@@ -3,14 +3,13 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::term::Term;
-use crate::Instant;
 
 /// The result of [`Election::health`](crate::Election::health).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {
-    /// False if `lead` has failed, or if its work still runs one ttl after the lease was lost. A
-    /// follower is healthy, also during an outage of the cluster: a restart would not help.
+    /// False if `lead` has failed, or while its work is [stuck](crate::Session::health). A follower
+    /// is healthy, also during an outage of the cluster: a restart would not help.
     pub healthy: bool,
     /// Whether the candidate holds the lease.
     pub leading: bool,
@@ -73,7 +72,7 @@ impl Candidate {
         if state.activity == Some(Activity::Lead) { None } else { state.term.take() }
     }
 
-    pub(super) fn health(&self, now: Instant, connected: bool) -> Health {
+    pub(super) fn health(&self, connected: bool) -> Health {
         let state = self.state();
         let not_leading = |healthy, reason| Health { healthy, leading: false, connected, reason };
         if let Some(failure) = &state.failure {
@@ -81,20 +80,16 @@ impl Candidate {
         }
         let Some(term) = &state.term else { return not_leading(true, "not leading".to_owned()) };
         let token = term.token();
-        match term.lost_at(now) {
-            None => Health {
-                healthy: true,
-                leading: true,
-                connected,
-                reason: format!("leading with token {token}"),
-            },
-            Some(at) if state.activity == Some(Activity::Lead) && at.until(now) >= term.grant().ttl() => {
-                let reason =
-                    format!("the work still runs one ttl after token {token} was lost; restart the program");
-                not_leading(false, reason)
-            }
-            Some(_) => not_leading(true, format!("token {token} is lost")),
-        }
+        let leading = term.is_held();
+        let now = term.session.now();
+        let problem = term.session.shared.work.entries().get(&token).and_then(|work| work.problem(now));
+        let healthy = problem.is_none();
+        let reason = match problem {
+            Some(problem) => problem,
+            None if leading => format!("leading with token {token}"),
+            None => format!("token {token} is lost"),
+        };
+        Health { healthy, leading, connected, reason }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -112,9 +107,6 @@ impl Drop for Call<'_> {
         // when they have dropped their clones of the term.
         if let Some(term) = state.term.take() {
             term.cancel();
-        }
-        if std::thread::panicking() {
-            state.failure = Some("the work panicked".to_owned());
         }
     }
 }

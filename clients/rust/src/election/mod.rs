@@ -5,12 +5,14 @@
 //! | `term` | one period of leadership |
 //! | `candidate` | what the clones of an election share; the health check |
 //! | `lead` | campaigning and working for a service's whole life |
+//! | `lock` | a single term, for the work of a lock |
 //! | `observer` | following the leader |
 //! | `revocation` | a leader's watch of its own lease |
 //! | `shards` | a term for each slot of a pool that the workers share |
 
 mod candidate;
 mod lead;
+mod lock;
 mod observer;
 mod revocation;
 mod shards;
@@ -36,6 +38,10 @@ use crate::{Acquire, EnvError, Error, Namespace, Session};
 /// How often a waiting candidate checks that it has a connection. The check sends nothing.
 const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const OUTAGE_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// The pause before failed work starts again.
+const RESTART_PAUSE_DEFAULT: Duration = Duration::from_secs(5);
+/// Work that fails at once must not flood the cluster.
+const RESTART_PAUSE_MIN: Duration = Duration::from_millis(250);
 
 /// A candidate or observer in the election for one lease. Clones are the same candidate; separate
 /// elections of one session compete like separate processes.
@@ -49,10 +55,10 @@ pub struct Election {
     /// `None` stands for the session's default holder.
     holder: Option<String>,
     ttl: Duration,
-    margin: StopMargin,
+    /// `None` stands for a fifth of the ttl, and for zero in `campaign`, which has no work.
+    margin: Option<Duration>,
     value: Option<String>,
-    /// `None` ends `lead` at the first failure of its work.
-    restart_after: Option<Duration>,
+    restart_after: Duration,
     candidate: Arc<Candidate>,
 }
 
@@ -66,9 +72,9 @@ impl Session {
             name: name.into(),
             holder: None,
             ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),
-            margin: StopMargin::default(),
+            margin: None,
             value: None,
-            restart_after: None,
+            restart_after: RESTART_PAUSE_DEFAULT,
             candidate: Arc::default(),
         }
     }
@@ -91,9 +97,10 @@ impl Election {
     }
 
     /// If no extend succeeds, cancels each term this long before its `safe_until`. Choose the time
-    /// that the work needs to stop. The default is zero, and the limit is half of the ttl.
+    /// that the work needs to stop. The default is a fifth of the ttl, but zero for
+    /// [`Election::campaign`]. The limit is half of the ttl.
     pub fn stop_margin(self, margin: Duration) -> Election {
-        Election { margin: StopMargin(margin), ..self }
+        Election { margin: Some(margin), ..self }
     }
 
     /// Sets the value with which each term begins, such as the candidate's address.
@@ -101,10 +108,10 @@ impl Election {
         Election { value: Some(value.into()), ..self }
     }
 
-    /// If the work of [`Election::lead`] returns an error, releases the lease, pauses this long, and
-    /// campaigns again. By default, `lead` returns that error. A panic always ends `lead`.
+    /// Sets the pause before [`Election::lead`] campaigns again after its work has failed or panicked.
+    /// The default is 5 s, and the minimum is 250 ms.
     pub fn restart_after(self, pause: Duration) -> Election {
-        Election { restart_after: Some(pause), ..self }
+        Election { restart_after: pause.max(RESTART_PAUSE_MIN), ..self }
     }
 
     /// Waits until this candidate leads, through any outage. Returns the current term if it already
@@ -120,7 +127,8 @@ impl Election {
     /// another call, and the errors of [`Election::lead`].
     pub async fn campaign(&self) -> Result<Term, Error> {
         let _call = self.begin(Activity::Campaign)?;
-        self.win(Activity::Campaign).await
+        let margin = StopMargin::new(self.margin.or(Some(Duration::ZERO)), self.ttl)?;
+        self.win(Activity::Campaign, margin).await
     }
 
     /// Replaces the value of the current term. Refused with `lost` if this candidate does not lead.
@@ -161,7 +169,6 @@ impl Election {
     pub fn health(&self) -> Health {
         match self.session.shared.mailbox.origin.check() {
             Ok(()) => self.candidate.health(
-                self.session.now(),
                 self.session.shared.mailbox.is_connected() && !self.session.shared.closing.is_requested(),
             ),
             Err(error) => {
@@ -186,8 +193,7 @@ impl Election {
     }
 
     /// Returns the current term, or waits for a new one.
-    async fn win(&self, activity: Activity) -> Result<Term, Error> {
-        self.margin.check(self.ttl)?;
+    async fn win(&self, activity: Activity, margin: StopMargin) -> Result<Term, Error> {
         if let Some(term) = self.candidate.term() {
             if !term.is_cancelled() {
                 return Ok(term);
@@ -202,14 +208,11 @@ impl Election {
         let mut retry = Retry::default();
         loop {
             let held = tokio::select! {
-                held = self.hold() => held,
+                held = self.hold(margin) => held,
                 never = self.warn_of_outages("the election") => match never {},
             };
             match held {
-                Ok(mut guard) => {
-                    // `lead` may continue this term, and releases only after its work has ended.
-                    guard.releases_on_expiry = false;
-                    let term = Term::new(guard, self.margin);
+                Ok(term) => {
                     self.candidate.set_term(Some(term.clone()));
                     return Ok(term);
                 }
@@ -234,13 +237,14 @@ impl Election {
         }
     }
 
-    async fn hold(&self) -> Result<crate::Guard, Error> {
+    async fn hold(&self, margin: StopMargin) -> Result<Term, Error> {
         let namespace = self.valid_namespace()?.to_owned();
         let holder = match &self.holder {
             Some(holder) => holder.clone(),
             None => self.session.default_holder().await?,
         };
         let (name, ttl, value) = (self.name.clone(), self.ttl, self.value.clone());
-        self.session.hold_as_standby(Acquire { namespace, name, holder, ttl, value, timeout: None }).await
+        let acquire = Acquire { namespace, name, holder: holder.clone(), ttl, value, timeout: None };
+        Ok(Term::new(self.session.hold_as_standby(acquire).await?, margin, holder.into()))
     }
 }

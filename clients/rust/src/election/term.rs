@@ -1,14 +1,16 @@
-//! A *term*: one period in which a candidate leads.
+//! A *term*: one period in which a candidate leads, or work has a shard or a lock.
 
 use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::stop_margin::StopMargin;
-use crate::{Guard, Instant, Session};
+use crate::watchdog::Watchdog;
+use crate::{Error, Guard, Session};
 
-/// One period of leadership. It dereferences to the lease's [`Guard`], and clones share it.
+/// One period in which a leader, a shard or a [lock](Session::with_lock) may work. It dereferences to
+/// the lease's [`Guard`], and clones share it.
 #[derive(Clone, Debug)]
 pub struct Term(Arc<State>);
 
@@ -17,21 +19,17 @@ struct State {
     guard: Guard,
     margin: StopMargin,
     cancellation: CancellationToken,
-    /// When the lease was lost, once that has been noticed.
-    lost_at: OnceLock<Instant>,
+    holder: Arc<str>,
 }
 
 impl Term {
-    pub(crate) fn new(guard: Guard, margin: StopMargin) -> Term {
-        Term(Arc::new(State {
-            guard,
-            margin,
-            cancellation: CancellationToken::new(),
-            lost_at: OnceLock::new(),
-        }))
+    pub(crate) fn new(mut guard: Guard, margin: StopMargin, holder: Arc<str>) -> Term {
+        // The lease is released only after the work has ended.
+        guard.releases_on_expiry = false;
+        Term(Arc::new(State { guard, margin, cancellation: CancellationToken::new(), holder }))
     }
 
-    /// Resolves when the leader's work must end: the lease is lost or revoked, the
+    /// Resolves when the work must end: the lease is lost or revoked, the
     /// [stop margin](crate::Election::stop_margin) is reached, the candidate has resigned, the shard
     /// moves, or the program shuts down. The future is cancel safe and does not borrow the term.
     pub fn cancelled(&self) -> impl Future<Output = ()> + Send + use<> {
@@ -62,15 +60,32 @@ impl Term {
         self.0.cancellation.cancel();
     }
 
+    pub(super) fn cancel_on_drop(&self) -> DropGuard {
+        self.0.cancellation.clone().drop_guard()
+    }
+
+    pub(super) fn holder(&self) -> &str {
+        &self.0.holder
+    }
+
+    pub(super) fn watchdog(&self) -> Watchdog {
+        Watchdog::new(self, None, self.0.holder.clone())
+    }
+
     /// The session for the term's last call. A later response would be useless, because the grant
     /// then expires anyway.
     pub(super) fn session_until_expiry(&self) -> Session {
         self.session.with_deadline(self.session.deadline.min(self.remaining()))
     }
 
-    /// When the lease was lost. If the cluster reported the loss, this is the time of the first call.
-    pub(super) fn lost_at(&self, now: Instant) -> Option<Instant> {
-        (!self.is_held()).then(|| *self.0.lost_at.get_or_init(|| self.safe_until().unwrap_or(now)))
+    /// Cancels the term, and releases its lease. Waits only if the lease is still held.
+    pub(super) async fn step_down(&self) -> Result<(), Error> {
+        self.cancel();
+        if !self.is_held() {
+            self.give_up();
+            return Ok(());
+        }
+        self.session_until_expiry().release(self.grant()).await
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{Error, LossReason, Unavailable};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Cause {
-    /// A lease is lost, or within the stop margin.
+    /// A lease is lost, revoked, or within the stop margin.
     Loss(LossReason),
     /// The session closes, or a schedule shuts down.
     Close,

@@ -30,6 +30,7 @@ use self::reporter::Reporter;
 use self::time_limit::TimeLimit;
 use crate::closing::Registration;
 use crate::stop_margin::StopMargin;
+use crate::watchdog::Watchdog;
 use crate::{Error, Grant, Guard, Instant, Loss, LossReason};
 
 /// Whether this program must run a job.
@@ -52,6 +53,8 @@ pub struct Job {
     guard: Guard,
     margin: StopMargin,
     cancellation: Cancellation,
+    /// `Some` from [`Job::watch`] until the work has ended.
+    watchdog: Option<Box<Watchdog>>,
     /// Declared last, so that a drop requests the releases before a close continues.
     _registration: Registration,
 }
@@ -77,7 +80,15 @@ impl Job {
         let cancellation = attempt.reporter.as_mut().map(Reporter::begin_job).unwrap_or_default();
         guard.reserve();
         let _registration = guard.session.shared.closing.register();
-        Job { attempt: Box::new(attempt), guard, margin, cancellation, _registration }
+        Job { attempt: Box::new(attempt), guard, margin, cancellation, watchdog: None, _registration }
+    }
+
+    /// Reports the job if it gets stuck.
+    pub(crate) fn watch(&mut self, holder: &str) {
+        let closing = self.session.shared.closing.clone();
+        let stop = self.stop_cause(async move { closing.all_cancelled().await });
+        let watchdog = Watchdog::new(&self.guard, self.marker(), holder.into());
+        self.watchdog = Some(Box::new(watchdog.spawn(stop.map(|_| ()))));
     }
 
     /// The key of the occurrence.
@@ -130,14 +141,9 @@ impl Job {
         self.guard.ending().or_else(|| self.marker()?.ending())
     }
 
-    /// Like [`Job::cancelled`], but it also resolves on the notice of a revoke, as
-    /// [`Guard::until_ending`] does. After that notice, the job can still succeed.
+    /// The same as [`Job::cancelled`].
     pub fn until_ending(&self) -> impl Future<Output = LossReason> + Send + use<> {
-        let notice = |guard: &Guard| {
-            let validity = guard.grant().validity.clone();
-            async move { validity.until_extend_refusal().await }
-        };
-        first(self.cancelled(), Some(first(notice(&self.guard), self.marker().map(notice))))
+        self.cancelled()
     }
 
     /// Like [`Guard::lost`], for the job's lease or its marker. Once it has resolved, the job is
@@ -148,7 +154,7 @@ impl Job {
             .inspect(move |loss| cancellation.deliver(Cause::Loss(loss.why.clone())))
     }
 
-    /// Resolves when the job must stop: a lease is lost, the
+    /// Resolves when the job must stop: a lease is lost or revoked, the
     /// [stop margin](crate::OnceOptions::stop_margin) or the [longest run time](crate::OnceOptions::max_time)
     /// is reached, or the session is closing. Once it
     /// has resolved, [`Job::finish`] fails. The future is cancel safe and does not borrow the job.
@@ -162,31 +168,37 @@ impl Job {
         &self,
         shutdown: F,
     ) -> impl Future<Output = Cause> + use<F> {
+        let cancellation = self.cancellation.clone();
+        self.stop_cause(shutdown).inspect(move |cause| cancellation.deliver(cause.clone()))
+    }
+
+    /// Like [`Job::cancelled_by`], but the program has not seen the cause, so the job can still succeed.
+    fn stop_cause<F: Future<Output = ()>>(&self, shutdown: F) -> impl Future<Output = Cause> + use<F> {
         let reached = |guard: &Guard| self.margin.reached(guard.grant().clone());
         let margin = first(reached(&self.guard), self.marker().map(reached));
-        let lost = self.lost();
+        let ending = first(self.guard.until_ending(), self.marker().map(Guard::until_ending));
         let overrun = self.overrun();
         let cancellation = self.cancellation.clone();
         async move {
-            // This needs no waker, because `lost` wakes the task at each check of the clock.
+            // This needs no waker, because `ending` wakes the task at each check of the clock.
             let delivered = poll_fn(|_| {
                 cancellation.cause().cloned().or_else(&overrun).map_or(Poll::Pending, Poll::Ready)
             });
-            let cause = tokio::select! {
+            tokio::select! {
                 biased;
-                loss = lost => Cause::Loss(loss.why),
+                why = ending => Cause::Loss(why),
                 cause = delivered => cause,
                 () = margin => Cause::Loss(LossReason::Expired),
                 () = shutdown => Cause::Close,
-            };
-            cancellation.deliver(cause.clone());
-            cause
+            }
         }
     }
 
     /// Whether [`Job::cancelled`] resolves at once. Once true, it stays true, and [`Job::finish`] fails.
     pub fn is_cancelled(&self) -> bool {
-        if self.grants().any(|grant| self.margin.is_reached(grant)) {
+        if let Some(why) = self.ending() {
+            self.cancellation.deliver(Cause::Loss(why));
+        } else if self.grants().any(|grant| self.margin.is_reached(grant)) {
             self.deliver_loss();
         } else if self.session.shared.closing.is_requested() {
             self.cancellation.deliver(Cause::Close);
@@ -232,6 +244,7 @@ impl Job {
     /// Like [`Job::end`], and reports why the job did not succeed. Only for the `tenure` command.
     #[doc(hidden)]
     pub async fn end_with_reason(mut self, end: JobEnd, reason: Option<String>) -> JobReceipt {
+        self.watchdog = None;
         let Some(cause) = self.cancellation.cause() else {
             return self.attempt.end(&self.guard, end, reason).await;
         };
@@ -239,7 +252,7 @@ impl Job {
             limit.log_end(self.session.now());
         }
         let reason = Some(match (cause, self.ending()) {
-            // A revoked grant reaches its stop margin, which looks like an expiry.
+            // The session can learn of a revoke after the stop margin.
             (Cause::Loss(LossReason::Expired), Some(why)) => why.summary().to_owned(),
             _ => cause.summary(),
         });

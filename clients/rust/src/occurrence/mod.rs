@@ -31,7 +31,8 @@ use crate::job::time_limit::TimeLimit;
 use crate::job::wait::{Wait, is_done};
 use crate::job::{Attempt, release};
 use crate::retry::Retry;
-use crate::warning::warn;
+use crate::stop_margin::StopMargin;
+use crate::warning::{is_command, warn};
 use crate::{Acquire, Error, Guard, Job, JobEnd, LossReason, Once, Session, Unknown};
 
 /// The default of [`OnceOptions::remember`].
@@ -91,14 +92,14 @@ impl Session {
         let marker = marker_name(&acquire.name, key)?;
         let remember = options.remember.unwrap_or(REMEMBER_DEFAULT);
         options::check_range(remember)?;
-        options.margin.check(acquire.ttl)?;
+        let margin = StopMargin::new(options.margin, acquire.ttl)?;
         let wait = Wait::begin(self, acquire.timeout);
         options::check_limit(remember, &wait.read(&acquire.namespace, &acquire.name).await?)?;
         if acquire.holder.is_empty() {
             acquire.holder = wait.default_holder().await?;
         }
         let marker = Acquire { name: marker, value: None, ..acquire.clone() };
-        let request = Request { wait, acquire, marker, key, remember, options, runner, plan };
+        let request = Request { wait, acquire, marker, key, remember, margin, options, runner, plan };
         // A close must leave this call time to release a lease that it has won.
         let _registration = self.shared.closing.register();
         loop {
@@ -127,6 +128,7 @@ struct Request<'a> {
     marker: Acquire,
     key: &'a str,
     remember: Duration,
+    margin: StopMargin,
     options: OnceOptions,
     /// The request of a runner with a schedule, and the cluster's reply.
     runner: Option<&'a GetPlan>,
@@ -197,7 +199,7 @@ impl Request<'_> {
         let (key, remember) = (self.key.to_owned(), self.remember);
         let mut attempt = Attempt { key, remember, marker: Some(marker), reporter, max_time: None };
         let loss = |guard: &Guard| {
-            guard.ending().or(self.options.margin.is_reached(guard.grant()).then_some(LossReason::Expired))
+            guard.ending().or(self.margin.is_reached(guard.grant()).then_some(LossReason::Expired))
         };
         let loss = attempt.marker.iter().chain([&guard]).find_map(loss).map(Cause::Loss);
         if let Some(cause) = loss.or(guard.session.shared.closing.is_requested().then_some(Cause::Close)) {
@@ -209,12 +211,17 @@ impl Request<'_> {
         if let Some(marker) = attempt.marker.take_if(|_| self.options.at_most_once)
             && let Err(error) = at_most_once::mark_as_done(&marker, &guard, self.key, self.remember).await
         {
-            let job = Job::new(guard, attempt, self.options.margin);
+            let job = Job::new(guard, attempt, self.margin);
             let _ = job.end_with_reason(JobEnd::TERMINATED, Some("start not confirmed".to_owned())).await;
             return Err(error);
         }
         attempt.max_time = self.options.max_time.map(|limit| TimeLimit::start(&guard, self.key, limit));
-        Ok(Start::Due(Job::new(guard, attempt, self.options.margin)))
+        let mut job = Job::new(guard, attempt, self.margin);
+        // The command has its own deadlines, and kills a job that misses them.
+        if !is_command() {
+            job.watch(&self.acquire.holder);
+        }
+        Ok(Start::Due(job))
     }
 
     /// What all reports of this call have in common.

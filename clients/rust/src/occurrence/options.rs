@@ -6,7 +6,6 @@ use api::rules::{InvalidName, Name, Quoted};
 use api::wire::{self, Code, Problem, Span};
 
 use crate::clock::millis;
-use crate::stop_margin::StopMargin;
 use crate::{Error, normalized};
 
 const REMEMBER_MIN: Duration = Duration::from_secs(1);
@@ -17,7 +16,7 @@ const REMEMBER_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOW
 pub struct OnceOptions {
     pub(super) remember: Option<Duration>,
     pub(crate) at_most_once: bool,
-    pub(super) margin: StopMargin,
+    pub(crate) margin: Option<Duration>,
     pub(super) max_time: Option<Duration>,
 }
 
@@ -43,11 +42,11 @@ impl OnceOptions {
     }
 
     /// If no extend succeeds, [cancels](crate::Job::cancelled) the job this long before its
-    /// `safe_until`. Choose the time that the job needs to stop. The default is zero, and the limit
-    /// is half of the ttl.
+    /// `safe_until`. Choose the time that the job needs to stop. The default is a fifth of the ttl,
+    /// and the limit is half of it.
     #[must_use]
     pub fn stop_margin(self, margin: Duration) -> OnceOptions {
-        OnceOptions { margin: StopMargin(margin), ..self }
+        OnceOptions { margin: Some(margin), ..self }
     }
 }
 

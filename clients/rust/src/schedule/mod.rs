@@ -38,7 +38,6 @@ pub struct Schedule {
     namespace: Option<String>,
     holder: String,
     ttl: Duration,
-    margin: Option<Duration>,
     options: OnceOptions,
     finish_within: Duration,
     reports_messages: bool,
@@ -47,9 +46,9 @@ pub struct Schedule {
 /// One run of a [`Schedule`].
 #[derive(Clone, Debug)]
 pub struct ScheduledRun {
-    occurrence: Occurrence,
-    token: u64,
-    cancellation: CancellationToken,
+    pub(crate) occurrence: Occurrence,
+    pub(crate) token: u64,
+    pub(crate) cancellation: CancellationToken,
 }
 
 impl Session {
@@ -73,7 +72,6 @@ impl Session {
             namespace: None,
             holder: String::new(),
             ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),
-            margin: None,
             options: OnceOptions::default(),
             finish_within: Duration::ZERO,
             reports_messages: false,
@@ -139,9 +137,9 @@ impl Schedule {
         Schedule { options: self.options.at_most_once(at_most_once), ..self }
     }
 
-    /// See [`OnceOptions::stop_margin`]. The default is a fifth of the ttl.
+    /// See [`OnceOptions::stop_margin`].
     pub fn stop_margin(self, margin: Duration) -> Schedule {
-        Schedule { margin: Some(margin), ..self }
+        Schedule { options: self.options.stop_margin(margin), ..self }
     }
 
     /// Runs `work` for each occurrence that no other program has done, until `shutdown` resolves or
@@ -207,8 +205,7 @@ impl Schedule {
 
     /// Waits until this program has the leases of an occurrence.
     async fn next_job(&self, request: &mut GetPlan) -> Result<(Occurrence, Job), Error> {
-        let margin = self.margin.unwrap_or(self.ttl / 5);
-        StopMargin(margin).check(self.ttl)?;
+        StopMargin::new(self.options.margin, self.ttl)?;
         loop {
             let (due, plan, turn) = self.session.next_turn(request).await?;
             let acquire = Acquire {
@@ -219,7 +216,7 @@ impl Schedule {
                 value: None,
                 timeout: Some(Duration::from_millis(plan.timeout_ms)),
             };
-            let options = self.options.stop_margin(margin).remember(Duration::from_millis(plan.remember_ms));
+            let options = self.options.remember(Duration::from_millis(plan.remember_ms));
             let start =
                 self.session.once_if_permitted(Some(request), Some(&plan), acquire, &due.key, options);
             match in_turn(turn, start).await {

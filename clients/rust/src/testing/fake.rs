@@ -7,13 +7,17 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::wire::{self, Code, Problem};
+use tokio_util::sync::CancellationToken;
 
+use crate::clock::millis;
 use crate::job::Attempt;
 use crate::machine::steps::{Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::stop_margin::StopMargin;
 use crate::validity::Validity;
-use crate::{Clock, Error, Grant, Guard, Guards, Instant, Job, LossReason, Session, Term};
+use crate::{
+    Clock, Error, Grant, Guard, Guards, Instant, Job, LossReason, ScheduledRun, Session, Shard, Term,
+};
 
 const TTL_MS: u64 = api::rules::TTL_DEFAULT.as_millis();
 
@@ -24,6 +28,8 @@ pub struct FakeLease {
     session: Session,
     grant: Grant,
     value: Arc<Mutex<Option<String>>>,
+    /// Cancels the scheduled runs, which have no guard.
+    cancellation: CancellationToken,
 }
 
 struct StoppedClock;
@@ -54,7 +60,8 @@ impl FakeLease {
         tokio::spawn(responder.run(mailbox.clone()));
         let session =
             Session::new(mailbox, Arc::new(StoppedClock), 1, Duration::from_secs(5), Box::default());
-        FakeLease { session, grant: Grant::new(granted, 1, None, validity, Arc::new(StoppedClock)), value }
+        let grant = Grant::new(granted, 1, None, validity, Arc::new(StoppedClock));
+        FakeLease { session, grant, value, cancellation: CancellationToken::new() }
     }
 
     /// A guard of this lease. Dropping it releases the lease.
@@ -62,9 +69,24 @@ impl FakeLease {
         self.session.guard(self.grant.clone())
     }
 
-    /// A term, as the work of [`Election::lead`](crate::Election::lead) receives it.
+    /// A term, as the work of [`Election::lead`](crate::Election::lead) or of [`Session::with_lock`]
+    /// receives it.
     pub fn term(&self) -> Term {
-        Term::new(self.guard(), StopMargin::default())
+        Term::new(self.guard(), StopMargin::default(), "test".into())
+    }
+
+    /// The shard `slot`, as the work of [`Shards::run`](crate::Shards::run) receives it. Its holder is
+    /// `test`.
+    pub fn shard(&self, slot: u32) -> Shard {
+        Shard { term: self.term(), slot }
+    }
+
+    /// A run, as the work of [`Schedule::run`](crate::Schedule::run) receives it.
+    #[allow(clippy::disallowed_types, reason = "no deadline depends on the scheduled time")]
+    pub fn scheduled_run(&self, key: impl Into<String>, scheduled_at: std::time::SystemTime) -> ScheduledRun {
+        let scheduled_at_ms = millis(scheduled_at.duration_since(std::time::UNIX_EPOCH).unwrap_or_default());
+        let occurrence = wire::Occurrence { key: key.into(), scheduled_at_ms };
+        ScheduledRun { occurrence, token: self.grant.token(), cancellation: self.cancellation.clone() }
     }
 
     /// A job that is due, as [`Session::once_for`] returns it. It has no marker.
@@ -91,11 +113,13 @@ impl FakeLease {
     /// Ends the lease now.
     pub fn lose(&self) {
         self.grant.validity.end(LossReason::Ended(Problem::new(Code::Lost, "the test has ended the lease")));
+        self.cancellation.cancel();
     }
 
     /// Gives notice of a revoke. The lease stays held.
     pub fn revoke(&self, reason: impl Into<String>) {
         self.grant.validity.set_extend_refusal(LossReason::Revoked { reason: Some(reason.into()) });
+        self.cancellation.cancel();
     }
 
     /// Whether the code under test has released the lease, or dropped its guard.

@@ -1,7 +1,7 @@
 //! Tools for the tests of a program that uses Tenure. They need the feature `testing`.
 //!
 //! * [`TestServer`] is a real server with temporary data.
-//! * [`FakeLease`] supplies a guard, a term or a job without a server.
+//! * [`FakeLease`] supplies a guard, a term, a shard, a job or a scheduled run without a server.
 
 mod fake;
 mod fire;

@@ -34,3 +34,27 @@ async fn fake_loss_ends_a_set_of_leases() {
     assert!(matches!(guards.release().await, Err(Error::Refused(problem)) if problem.code == Code::Lost));
     assert!(a.is_released() && !b.is_released());
 }
+
+#[tokio::test]
+async fn fake_stands_for_a_shard_and_a_scheduled_run() {
+    let at = std::time::UNIX_EPOCH + std::time::Duration::from_secs(60);
+    for end in [FakeLease::lose, |lease: &FakeLease| lease.revoke("drill")] {
+        let lease = FakeLease::new("outbox/3", 7);
+        let shard = lease.shard(3);
+        let run = lease.scheduled_run("1970-01-01T00:01", at);
+        assert_eq!((shard.slot(), shard.token()), (3, 7));
+        assert_eq!((run.key(), run.scheduled_at(), run.token()), ("1970-01-01T00:01", at, 7));
+        assert!(!shard.is_cancelled() && run.cancelled().now_or_never().is_none());
+        end(&lease);
+        assert!(shard.is_cancelled() && run.cancelled().now_or_never().is_some());
+    }
+}
+
+#[tokio::test]
+async fn revoke_cancels_a_job() {
+    let lease = FakeLease::new("job", 7);
+    let job = lease.occurrence("k");
+    lease.revoke("drill");
+    assert!(job.is_cancelled() && job.is_held());
+    assert!(matches!(job.finish().await, Err(Error::Refused(problem)) if problem.code == Code::Lost));
+}

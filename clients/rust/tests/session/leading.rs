@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use api::calls::{Call, Reply};
+use api::calls::{Call, Reply, StuckReason};
 use api::wire::{self, Push};
 use tenure_client::{Code, Error, Session, Term};
 use tokio::sync::{Notify, mpsc};
@@ -57,14 +57,25 @@ async fn expire_during_the_work(campaigns_first: bool) {
         assert!(health.healthy && !health.leading, "{health:?}");
         // This also answers the ping of the idle connection, before the clock jumps again.
         assert_no_release(&session, &mut peer).await;
-        clock.pass(TTL);
-        assert!(!election.health().healthy, "the work hangs");
+        clock.pass(Duration::from_secs(1));
+        assert!(!election.health().healthy && !session.health().healthy, "the work hangs");
+        for _ in 0..2 {
+            let (id, Call::Stuck(report)) = peer.call().await else { panic!("no report") };
+            assert_eq!((report.token, report.holder.as_str()), (7, "h"));
+            assert_eq!(report.reason, StuckReason::OutlivedLease);
+            // A member of 0.1.5 does this.
+            peer.reply(id, no(Code::BadRequest)).await;
+            assert_no_release(&session, &mut peer).await;
+            clock.pass(Duration::from_secs(20));
+        }
+        let (id, _) = peer.call().await;
+        peer.reply(id, Reply::Done).await;
         assert_no_release(&session, &mut peer).await;
 
         finish.notify_one();
         assert!(matches!(peer.call().await.1, Call::Release(release) if release.token == 7));
         assert!(matches!(peer.call().await.1, Call::Acquire(_)));
-        assert!(election.health().healthy);
+        assert!(election.health().healthy && session.health().healthy);
     };
     tokio::select! {
         result = async {
@@ -74,6 +85,21 @@ async fn expire_during_the_work(campaigns_first: bool) {
             election.lead(pending::<()>(), work).await
         } => panic!("{result:?}"),
         () = in_time(script) => {}
+    }
+}
+
+#[tokio::test]
+async fn lead_gives_the_term_of_a_campaign_a_margin() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    peer.welcome("c", None).await;
+    peer.ping().await;
+    let election = session.election("a").namespace("default").holder("h").ttl(TTL);
+    let term = tokio::join!(election.campaign(), peer.grant(7)).0.unwrap();
+    clock.pass(TTL * 4 / 5);
+    assert!(!term.is_cancelled());
+    tokio::select! {
+        result = election.lead(pending::<()>(), async |_| pending::<Result<(), Error>>().await) => panic!("{result:?}"),
+        () = in_time(term.cancelled()) => assert!(term.is_held()),
     }
 }
 

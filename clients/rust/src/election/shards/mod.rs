@@ -23,22 +23,17 @@ pub use self::shard::Shard;
 use self::shard::ShardOptions;
 use self::worker::Worker;
 use super::Election;
-use super::lead::RESTART_PAUSE_MIN;
 use crate::stop_margin::StopMargin;
 use crate::{Acquire, Error, Session};
-
-const RESTART_PAUSE_DEFAULT: Duration = Duration::from_secs(5);
 
 /// The settings of a worker of balanced shards. Each call of [`Shards::run`] is one worker.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Shards {
-    /// Has the session, and the pool's namespace, name, holder and ttl. It never campaigns.
+    /// Has the session, and the settings that shards share with a leader. It never campaigns.
     pool: Election,
     count: u32,
-    /// `None` stands for a fifth of the ttl.
-    margin: Option<Duration>,
-    options: ShardOptions,
+    publishes_messages: bool,
 }
 
 impl Session {
@@ -53,8 +48,7 @@ impl Session {
     /// # Ok(()) }
     /// ```
     pub fn shards(&self, name: impl Into<String>, count: u32) -> Shards {
-        let options = ShardOptions { restart_after: RESTART_PAUSE_DEFAULT, publishes_messages: false };
-        Shards { pool: self.election(name), count, margin: None, options }
+        Shards { pool: self.election(name), count, publishes_messages: false }
     }
 }
 
@@ -78,21 +72,19 @@ impl Shards {
     /// If no extend succeeds, cancels a shard's work this long before its `safe_until`. The default
     /// is a fifth of the ttl, and the limit is half of it.
     pub fn stop_margin(self, margin: Duration) -> Shards {
-        Shards { margin: Some(margin), ..self }
+        Shards { pool: self.pool.stop_margin(margin), ..self }
     }
 
     /// Sets the pause before work that has failed or returned starts again. The default is 5 s, and
     /// the minimum is 250 ms.
-    pub fn restart_after(mut self, pause: Duration) -> Shards {
-        self.options.restart_after = pause.max(RESTART_PAUSE_MIN);
-        self
+    pub fn restart_after(self, pause: Duration) -> Shards {
+        Shards { pool: self.pool.restart_after(pause), ..self }
     }
 
     /// Puts an error's message into the value, in place of its type. Only for the `tenure` command.
     #[doc(hidden)]
-    pub fn publish_messages(mut self) -> Shards {
-        self.options.publishes_messages = true;
-        self
+    pub fn publish_messages(self) -> Shards {
+        Shards { publishes_messages: true, ..self }
     }
 
     /// Runs `work` for each shard of this worker's share, until `shutdown` resolves or the session
@@ -115,11 +107,12 @@ impl Shards {
         F: Future<Output = Result<(), E>>,
         E: Display,
     {
-        let Election { session, name, holder, ttl, .. } = &self.pool;
+        let Election { session, name, holder, ttl, margin, restart_after, .. } = &self.pool;
         session.check_usable()?;
         check_count(self.count)?;
-        let margin = StopMargin(self.margin.unwrap_or(*ttl / 5));
-        margin.check(*ttl)?;
+        let margin = StopMargin::new(*margin, *ttl)?;
+        let options =
+            ShardOptions { restart_after: *restart_after, publishes_messages: self.publishes_messages };
         let namespace = self.pool.valid_namespace()?.to_owned();
         let _registration = session.shared.closing.register();
         let mut stop = pin!(async {
@@ -136,7 +129,7 @@ impl Shards {
             };
             let acquire =
                 Acquire { namespace, name: name.clone(), holder, ttl: *ttl, value: None, timeout: None };
-            Worker::new(session, acquire, self.count, margin, self.options).run(stop, work).await
+            Worker::new(session, acquire, self.count, margin, options).run(stop, work).await
         };
         tokio::select! {
             result = serve => result,

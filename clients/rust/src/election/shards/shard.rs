@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::fmt::Display;
 use std::future::pending;
 use std::ops::Deref;
-use std::sync::Arc;
 use std::time::Duration;
 
 use api::calls::SHARD_FAILURE_PREFIX;
@@ -21,9 +20,8 @@ const RECOVERY_TIME: Duration = Duration::from_secs(300);
 /// A shard that this worker owns. It dereferences to its [`Term`], and clones share that.
 #[derive(Clone, Debug)]
 pub struct Shard {
-    pub(super) term: Term,
-    pub(super) slot: u32,
-    pub(super) holder: Arc<str>,
+    pub(crate) term: Term,
+    pub(crate) slot: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,25 +39,16 @@ impl Shard {
 
     /// The worker's holder name, with its suffix.
     pub fn holder(&self) -> &str {
-        &self.holder
+        self.term.holder()
     }
 
     /// Returns when the term is cancelled, and its work has ended.
+    // If a failure ended the term, a broken worker would become the poorest, and attract healthy shards.
     pub(super) async fn serve<E: Display, F>(&self, options: ShardOptions, work: &impl Fn(Shard) -> F)
     where
         F: Future<Output = Result<(), E>>,
     {
-        tokio::select! {
-            () = self.repeat(options, work) => {}
-            never = self.warn_if_slow() => match never {},
-        }
-    }
-
-    // If a failure ended the term, a broken worker would become the poorest, and attract healthy shards.
-    async fn repeat<E: Display, F>(&self, options: ShardOptions, work: &impl Fn(Shard) -> F)
-    where
-        F: Future<Output = Result<(), E>>,
-    {
+        let _watchdog = self.term.watchdog().spawn(self.cancelled());
         let name = self.grant().name();
         let pause = options.restart_after;
         let mut published = Some(String::new());
@@ -114,16 +103,6 @@ impl Shard {
             *published = None;
             *published = self.set_value(&value).await.is_ok().then_some(value);
         }
-    }
-
-    async fn warn_if_slow(&self) -> Infallible {
-        self.cancelled().await;
-        let name = self.grant().name();
-        let ttl = self.grant().ttl();
-        sleep(ttl).await;
-        let effect = if self.is_held() { "so the shard cannot move" } else { "and its lease is lost" };
-        warn(&format!("the work of shard {name:?} still runs {ttl:?} after its cancellation, {effect}"));
-        pending().await
     }
 
     /// Transfers the grant to `successor`, or else releases it. The work must have ended.

@@ -116,12 +116,10 @@ impl<'a> Worker<'a> {
         let mut retry = Retry::default();
         loop {
             match self.session.stand_by(self.acquire.clone(), Some(self.count)).await {
-                Ok(mut guard) => {
-                    // A shard is released only after its work has ended.
-                    guard.releases_on_expiry = false;
+                Ok(guard) => {
                     let slot = guard.slot().ok_or_else(unexpected)?;
                     let holder = self.acquire.holder.as_str().into();
-                    return Ok(Shard { term: Term::new(guard, self.margin), slot, holder });
+                    return Ok(Shard { term: Term::new(guard, self.margin, holder), slot });
                 }
                 Err(error) => retry.pause(error).await?,
             }
