@@ -65,7 +65,7 @@ class Attempts(unittest.IsolatedAsyncioTestCase):
         may_end = threading.Event()
         self.addCleanup(may_end.set)
         options = {"cron": self.cron, "zone": "UTC", "max_time": 1}
-        arguments = (self.name, lambda _: may_end.wait())
+        arguments = (self.name, lambda guard: may_end.wait() and guard.is_held())
         threading.Thread(
             target=self.server.session.schedule, args=arguments, kwargs=options
         ).start()

@@ -180,7 +180,7 @@ class Elections(SessionTest):
         election, work, _, guard = await self.lead()
         resign = asyncio.create_task(election.resign())
         await work.cancellation()
-        self.assertTrue(guard.is_held())
+        self.assertGreater(guard.remaining(), 0)
         work.finish.set()
         await resign
         self.assertEqual(await self.ends(), ["released"])

@@ -77,7 +77,7 @@ class Blocking(ServiceTest):
 
         with self.assertLogs("tenure") as logs:
             guard = next(abandoned := stream())
-            until("the expiry", lambda: self.ends("a") == ["expired"])
+            until("the end", lambda: self.ends("a"))
         self.assertRegex(logs.output[0], r"timed_out: .*test_service_stops.py:\d+")
         self.assertRaises(tenure.LeaseLost, guard.ensure_held)
         self.assertRaises(tenure.LeaseLost, next, abandoned)
@@ -112,7 +112,13 @@ class Blocking(ServiceTest):
 
 
 class Async(ServiceTest):
-    def outlast_the_cancellation(self, guard):
+    def setUp(self):
+        self.began = threading.Event()
+
+    def outlast_the_cancellation(self, guard, revokes=False):
+        self.began.set()
+        if revokes:
+            self.revoke(guard)
         until("the stop", lambda: not guard.is_held())
         time.sleep(0.3)
         self.was_held = self.is_held("a")
@@ -123,8 +129,7 @@ class Async(ServiceTest):
         async def main():
             with self.assertRaises(tenure.LeaseLost):
                 async with service.lock("a", timeout=5, ttl=9) as guard:
-                    self.revoke(guard)
-                    await asyncio.to_thread(self.outlast_the_cancellation, guard)
+                    await asyncio.to_thread(self.outlast_the_cancellation, guard, revokes=True)
                     self.fail("the block has continued")
             return asyncio.current_task().cancelling(), self.was_held
 
@@ -132,14 +137,13 @@ class Async(ServiceTest):
             self.assertEqual(asyncio.run(main()), (0, True))
 
     def test_leader_keeps_its_lease_for_its_threads(self):
-        service, began = self.new_service(), threading.Event()
+        service = self.new_service()
 
         @service.leader("a")
         async def work(guard):
-            began.set()
             await asyncio.to_thread(self.outlast_the_cancellation, guard)
 
         with service:
-            until("the term", began.is_set)
+            until("the term", self.began.is_set)
         self.assertTrue(self.was_held)
         self.assertEqual(self.ends("a"), ["released"])

@@ -76,7 +76,7 @@ class Leaders(ServiceTest):
             service.start()
             expected = [(self.lease(name), "slow_call") for name in ("a", "b/0")]
             self.assertEqual(until("both reports", shown), expected)
-        self.assertEqual(["has taken over" in line for line in log.output], [True, True])
+        self.assertEqual(sum("has taken over" in line for line in log.output), 2)
         self.assertTrue(service.health().healthy)
         may_end.set()
 

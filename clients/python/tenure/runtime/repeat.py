@@ -53,7 +53,7 @@ def _is_cleaning_up(task: asyncio.Task[Any]) -> bool:
         elif issubclass(kind, asyncio.Task):
             pending.append(item.get_coro())
         elif issubclass(kind, asyncio.Future):  # That of `gather` has a list of its tasks.
-            lists = [one for one in getattr(item, "__dict__", {}).values() if type(one) is list]
+            lists = [one for one in gc.get_referents(item) if type(one) in (list, tuple)]
             pending += [child for children in lists for child in children]
         elif kind.__name__.startswith(_AWAITABLES):
             pending += gc.get_referents(item)

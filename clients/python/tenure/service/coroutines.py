@@ -7,10 +7,7 @@ threads that it has started with `asyncio.to_thread`. The lease is not released 
 import asyncio
 import contextlib
 import time
-import weakref
-from collections.abc import Awaitable, Callable
-from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any
+from collections.abc import Awaitable
 
 from ..leases import blocks
 from ..runtime import native, timers
@@ -59,27 +56,12 @@ def _run_until_stopped(loop: asyncio.AbstractEventLoop) -> None:
                 return runner.get_loop().run_forever()
 
 
-class _Executor(ThreadPoolExecutor):
-    """Counts each call among the `threads` of the grants around its caller."""
-
-    def submit[Result](
-        self, call: Callable[..., Result], /, *args: Any, **options: Any
-    ) -> Future[Result]:
-        future = super().submit(call, *args, **options)
-        for grant in blocks.enclosing_grants():
-            grant.threads.add(future)
-            future.add_done_callback(grant.threads.discard)
-        return future
-
-
-_counting_loops: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
-
-
 def count_threads() -> None:
     """Makes the threads of the running loop's `asyncio.to_thread` a part of their caller's work."""
-    if (loop := asyncio.get_running_loop()) not in _counting_loops:
-        _counting_loops.add(loop)
-        loop.set_default_executor(_Executor(thread_name_prefix="asyncio"))
+    # Python's thread pools have a fork hook that deadlocks if a signal handler forks during a fork.
+    from .executor import install
+
+    install()
 
 
 class AsyncCall:

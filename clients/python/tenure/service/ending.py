@@ -72,6 +72,7 @@ def _stop_tasks(stopping: list[Replica]) -> None:
         replica.begin_stop()
     for replica in stopping:
         replica.stop_tasks()
+    work.kill_children(only_if_stopped=True)
 
 
 def _finish_work() -> None:
@@ -106,8 +107,6 @@ def _repeat_sigterm() -> None:
 def _on_exit() -> None:
     postponed_exit.clear()
     _finish_work()
-    if any(task.is_running for replica in replicas.copy() for task in replica.tasks):
-        work.kill_children()
 
 
 def _after_in_child() -> None:

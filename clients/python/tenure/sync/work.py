@@ -130,10 +130,11 @@ class Work:
             os._exit(EXIT_CODE)
 
 
-def kill_children() -> None:
+def kill_children(only_if_stopped: bool = False) -> None:
     """The process is about to exit, so nothing would extend the leases of its children."""
     for work in supervised.copy():
-        work.signal_children(kills=True)
+        if not only_if_stopped or work.block.grants[0].stop():
+            work.signal_children(kills=True)
 
 
 def _is_attended() -> bool:
