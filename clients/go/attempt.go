@@ -129,7 +129,7 @@ func (a *attempt) prepare(cluster *cluster, r request, out *httpRequest) error {
 		if r.body.Slots != 0 && !r.body.Direct {
 			r.body.Value = nil // The confirmation sets it.
 		}
-	} else if r.body != nil {
+	} else if r.body != nil && r.path != pathStuck { // That call rejects a deadline.
 		left := min(max(r.deadline-a.sentAt, time.Millisecond), deadlineMax)
 		r.body.Deadline = left.Milliseconds()
 		a.lifetime = left + effectMargin

@@ -80,10 +80,11 @@ func TestSlowCallIsShownButHealthy(t *testing.T) {
 	f.config.Logger = slog.New(slog.NewTextHandler(log, nil))
 	client := connect(t, f.config)
 	leader := receive(t, lead(t, client, longTTL, tenure.WithEvery(time.Second)).terms)
-	shard := receive(t, serveShards(t, client, 1, longTTL, tenure.WithEvery(time.Second)).terms)
+	pool := shared.connect(t) // The pool has the leader's name, so it needs another namespace.
+	shard := receive(t, serveShards(t, pool.Client, 1, longTTL, tenure.WithEvery(time.Second)).terms)
 	suspend(time.Minute)
 	f.awaitStuck(leader.Lease, "slow_call")
-	f.awaitStuck(shard.Lease, "slow_call")
+	pool.awaitStuck(shard.Lease, "slow_call")
 	until(t, log.hasWarned.Load)
 	equal(t, client.Health().Healthy, true)
 }
