@@ -68,6 +68,9 @@ public final class Task implements AutoCloseable {
     if (isLeading) {
       return "runs here";
     }
+    if (activity.isWorking()) {
+      return "is stopping";
+    }
     if (activity.done.isDone()) {
       return "has ended";
     }

@@ -62,10 +62,15 @@ public abstract class Activity<T> {
     stopped.complete(true);
   }
 
-  /** Whether work runs, and holds its leases. */
+  /** Whether work runs, and may continue. */
   public boolean isLeading() {
     Execution execution = running;
-    return execution != null && execution.isHeld();
+    return execution != null && !execution.isCancelled();
+  }
+
+  /** Whether work runs, even after its cancellation. */
+  public boolean isWorking() {
+    return running != null;
   }
 
   /** Whether the caller is this activity's own work, which must not wait for its end. */
@@ -93,10 +98,6 @@ public abstract class Activity<T> {
 
   /** Runs on the loop, and must not block. */
   abstract void begin();
-
-  boolean isWorking() {
-    return running != null;
-  }
 
   /** Runs the work, and returns when it has ended. */
   Execution.End execute(Execution execution, Function<Execution, Execution.End> run) {
