@@ -41,7 +41,7 @@ class Shards(ServiceTest):
         self.assertEqual([self.is_held(f"a/{slot}") for slot in range(4)], [False] * 4)
 
     def test_calls_share_a_few_threads_and_a_starved_one_is_logged(self):
-        self.enterContext(mock.patch("tenure.sync.shards.QUEUE_SECONDS", 0.2))
+        self.enterContext(mock.patch("tenure.sync.call_pool.QUEUE_SECONDS", 0.2))
         service, threads, slots = self.new_service(), set(), set()
 
         @service.shards("a", count=12, every=0, threads=2)

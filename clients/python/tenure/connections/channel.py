@@ -36,6 +36,9 @@ class Channel:
         self._seqs = itertools.count(1)
         #: Starts the tasks that extend the grants.
         self.timer = timers.SharedTimer()
+        #: The long sleeps, each with the holder time of its last step. One timer checks them all.
+        self._sleepers: dict[asyncio.Future[None], int] = {}
+        self._checking_loop: asyncio.AbstractEventLoop | None = None
         #: Called on the loop when work may become stuck.
         self.supervise: Callable[[], None] = lambda: None
         #: The loop that has used the channel last.
@@ -127,4 +130,26 @@ class Channel:
     async def sleep_until(self, instant: int) -> None:
         """Sleeps in short steps, because the loop's clock can be slower, or stop in a suspend."""
         while left := self.until(instant):
-            await timers.sleep(min(left, timers.STEP_SECONDS))
+            if left <= timers.STEP_SECONDS:
+                await timers.sleep(left)
+                continue
+            loop = asyncio.get_running_loop()
+            sleeper = loop.create_future()
+            self._sleepers[sleeper] = instant - int(timers.STEP_SECONDS * SECOND)
+            if self._checking_loop is not loop:
+                self._checking_loop = loop
+                timers.call_later(timers.STEP_SECONDS, self._wake_sleepers)
+            try:
+                await sleeper
+            finally:
+                del self._sleepers[sleeper]
+
+    def _wake_sleepers(self) -> None:
+        now = self.clock.now()
+        for sleeper, last_step in self._sleepers.items():
+            if last_step <= now:
+                timers.wake(sleeper)
+        if self._sleepers:
+            timers.call_later(timers.STEP_SECONDS, self._wake_sleepers)
+        else:
+            self._checking_loop = None

@@ -11,7 +11,7 @@ leader, and `schedule` for a job.
 Modules:
     session, guard, watch  blocking wrappers of the asyncio classes
     election, schedule     the same, and they run the work in the calling thread
-    shards                 runs the work of each shard in a thread
+    shards                 runs the work of each shard in a thread, or in a `call_pool`
     short                  short locks, which the calling thread takes and releases by itself
     short_call, young      the call that takes such a lock, and its grant
     exchange               the attempts that it sends for them

@@ -1,29 +1,19 @@
-"""A blocking `session.shards`. The worker runs on the session's loop, and each call in a thread.
-
-Calls with `every` share a few lasting threads, because each thread may have a database connection.
-"""
+"""A blocking `session.shards`. The worker runs on the session's loop, and each call in a thread."""
 
 import asyncio
 import contextlib
-import contextvars
-import logging
-from collections import deque
 from collections.abc import Callable
 from typing import cast
 
 from .. import guard
+from ..elections import terms
 from ..elections.shards import Options, Worker
 from ..leases.request import Request
 from ..outcome import Unavailable
-from ..runtime import native
 from . import green
+from .call_pool import CallPool
 from .guard import Guard, Shard, check_result
 from .runner import Runner
-
-#: A longer wait for a thread is logged, at most once in WARNING_SECONDS.
-QUEUE_SECONDS, WARNING_SECONDS = 5.0, 60.0
-
-_log = logging.getLogger("tenure")
 
 
 class Shards:
@@ -40,28 +30,21 @@ class Shards:
         threads: int = 0,
     ) -> None:
         self._runner, self._wrap, self._work = runner, wrap, work
-        self._name, self._threads = request.name, min(threads, options.count)
+        self._every, self._threads = options.every, min(threads, options.count)
         self._worker = Worker(runner.session, request, holder, options, self._call)
         self._start_thread = green.starter()
-        #: The calls that wait for a thread, oldest first, and the mailboxes of the idle threads.
-        self._queue: deque[_Call] = deque()
-        self._idle: list[green.Mailbox[None]] = []
-        self._has_ended = False
-        self._warns_at = 0.0
+        self._pool = CallPool(request.name, options.every or 0)
         #: An exception such as SystemExit, which must not reach the session's loop.
         self._exit: BaseException | None = None
 
     def run(self) -> None:
         """Blocks until `stop` or the session's close."""
         try:
-            for _ in range(self._threads):
-                green.start_daemon(f"tenure {self._name} calls", self._serve_calls)
+            self._pool.start(self._threads)
             with self._runner.leading(self), contextlib.suppress(Unavailable):  # It is closed.
                 self._runner.call(self._worker.run, connects=False)
         finally:
-            self._has_ended = True
-            while self._wake_thread():
-                pass
+            self._pool.close()
         if self._exit is not None:
             raise self._exit
 
@@ -70,10 +53,11 @@ class Shards:
         self._worker.stop()
 
     async def _call(self, inner: guard.Guard) -> None:
-        call = _Call(cast(Shard, self._wrap(inner)), self._work)
+        # The worker must learn of the first success after a failure, to clear the lease's value.
+        every = None if inner._last_value else self._every
+        call = _Call(cast(Shard, self._wrap(inner)), self._work, every)
         if self._threads:
-            self._queue.append(call)
-            self._wake_thread()
+            self._pool.add(call.run)
         else:
             self._start_thread(call.run)
         try:
@@ -88,65 +72,49 @@ class Shards:
             self._exit = self._exit or call.error
             self._worker._stop_now()
 
-    def _wake_thread(self) -> bool:
-        try:
-            self._idle.pop().put(None)
-        except IndexError:
-            return False
-        return True
-
-    def _serve_calls(self) -> None:
-        wakeups: green.Mailbox[None] = green.Mailbox()
-        while not self._has_ended:
-            try:
-                call = self._queue.popleft()
-            except IndexError:
-                self._idle.append(wakeups)
-                if self._queue or self._has_ended:  # That change has missed this thread.
-                    self._wake_thread()
-                if not self._has_ended:
-                    wakeups.get()
-                continue
-            self._warn_if_starved(call)
-            contextvars.Context().run(call.run)
-
-    def _warn_if_starved(self, call: _Call) -> None:
-        now = native.monotonic()
-        if now - call.queued_at >= QUEUE_SECONDS and now >= self._warns_at:
-            self._warns_at = now + WARNING_SECONDS
-            message = (
-                "a shard of %r has waited %.0f s, because slow calls occupy all %d threads: "
-                "give those calls a timeout, or raise `threads`"
-            )
-            _log.warning(message, self._name, now - call.queued_at, self._threads)
-
 
 class _Call:
-    """One call of the work. `run` is its thread, and the rest runs on the session's loop."""
+    """One call of the work, or with `every` all calls until a failure. `run` is in a thread, and the
+    rest on the session's loop."""
 
-    def __init__(self, held: Shard, work: Callable[[Shard], object]) -> None:
+    def __init__(self, held: Shard, work: Callable[[Shard], object], every: float | None) -> None:
         self.has_ended = asyncio.Event()
         self.error: BaseException | None = None
-        self.queued_at = native.monotonic()
-        self._held, self._work = held, work
+        self._held, self._work, self._every = held, work, every
         self._loop = asyncio.get_running_loop()
-        #: The first party decides whether the call runs.
-        self._decision: dict[str, bool] = {}
+        self._is_cancelled = False
+        #: Has an item between two calls. The party that takes it decides whether the work runs.
+        self._permit = [True]
 
-    def run(self) -> None:
-        if not self._decision.setdefault("runs", True):
-            return
+    def run(self) -> bool:
+        """Returns whether to call this again."""
+        if not self._take_permit():
+            return False
+        grant = self._held._inner._grant
         try:
-            self._held._perform(lambda: check_result(self._work(self._held)))
+            has_returned = self._held._perform(lambda: check_result(self._work(self._held)))
+            if has_returned and self._every is not None and not grant.is_given_up:
+                slow_after = self._every + max(self._every, terms.SLOW_CALL_SECONDS)
+                grant.slow_at = grant.channel.after(slow_after)
+                self._permit.append(True)
+                if not (self._is_cancelled and self._take_permit()):
+                    return True
         except BaseException as error:
             self.error = error
-        finally:
-            with contextlib.suppress(RuntimeError):  # The loop is closed.
-                self._loop.call_soon_threadsafe(self.has_ended.set)
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self.has_ended.set)
+        return False
+
+    def _take_permit(self) -> bool:
+        try:
+            return self._permit.pop()
+        except IndexError:
+            return False
 
     async def withdraw_or_wait(self) -> None:
         links = self._held._inner._channel.links
-        is_running = self._decision.setdefault("runs", False)
+        self._is_cancelled = True
+        is_running = not self._take_permit()
         # After the session's close, `linger.py` keeps the lease of a thread that still runs.
         while is_running and not self.has_ended.is_set() and not links.closed:
             with contextlib.suppress(asyncio.CancelledError):
