@@ -79,7 +79,7 @@ async def refused_cooldown_starts_no_job(rig: Rig) -> None:
 @rule(26, needs="occurrence")
 async def name_that_is_lost_during_the_release_starts_no_job(rig: Rig) -> None:
     rig.cluster.grant_fields = SHORT_BELIEF
-    await expect_no_start(rig, answer_after_a_loss(rig, "job"))
+    await expect_no_start(rig, answer_after_a_loss(rig, "job"), stop_margin_ms=0)
 
 
 @rule(26, needs="occurrence")

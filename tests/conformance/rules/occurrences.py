@@ -49,7 +49,7 @@ async def marker_that_is_lost_during_the_wait_is_acquired_again(rig: Rig) -> Non
     table = rig.cluster.table
     rig.cluster.grant_fields = SHORT_BELIEF
     table.occupy("job")
-    response = rig.client.ask("occurrence", key="k")
+    response = rig.client.ask("occurrence", key="k", stop_margin_ms=0)
     await eventually(lambda: rig.cluster.calls("acquire", "job"))
     table.end(MARKER, "expired")
     await asyncio.sleep(HOLD_MS * 1.01 / 1_000)
@@ -72,7 +72,7 @@ async def job_does_not_start_under_a_lost_marker(rig: Rig) -> None:
 
     # The report is the last step before the job.
     rig.cluster.on("report_attempt", done_by_another_holder)
-    response = await rig.client.ask("occurrence", key="k")
+    response = await rig.client.ask("occurrence", key="k", stop_margin_ms=0)
     assert response.get("done") is True, response
     await eventually(lambda: not rig.cluster.table.grants)
 
@@ -129,7 +129,7 @@ async def release_of_a_marker_outlasts_the_belief(rig: Rig) -> None:
     """The cluster is down from the job's end until long after `safe_until`, and keeps the grant."""
     cluster = rig.cluster
     cluster.grant_fields = SHORT_BELIEF
-    guard = await rig.client.take("occurrence", key="k")
+    guard = await rig.client.take("occurrence", key="k", stop_margin_ms=0)
     verbs = ("hello", "extend", "release", "get")
     for verb in verbs:
         cluster.on(verb, disconnect)
