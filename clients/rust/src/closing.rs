@@ -51,7 +51,10 @@ impl Closing {
     /// Resolves when a close has cancelled all work, also that of schedules with time to finish.
     pub(crate) async fn all_cancelled(&self) {
         self.requested().await;
-        tokio::time::sleep(Duration::from_millis(self.finish_within_ms.load(Ordering::SeqCst))).await;
+        let finish_within = Duration::from_millis(self.finish_within_ms.load(Ordering::SeqCst));
+        if !finish_within.is_zero() {
+            tokio::time::sleep(finish_within).await;
+        }
     }
 
     /// Asks the registered calls to end, and waits for them. Returns false if some outlast the wait.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use api::calls::{Call, ReportStuck, StuckReason};
 use tokio::task::JoinSet;
 
-use crate::warning::warn;
+use crate::warning::{is_command, warn};
 use crate::work_list::Work;
 use crate::{Guard, Instant, Session};
 
@@ -72,8 +72,11 @@ impl Watchdog {
 
     /// Runs [`Watchdog::watch`] in its own task, so that work which blocks its task is reported too.
     pub(crate) fn spawn(mut self, stop: impl Future<Output = ()> + Send + 'static) -> Watchdog {
-        let watch = self.watch(stop);
-        self.task.get_or_insert_default().spawn(watch);
+        // The command has its own deadlines and warnings.
+        if !is_command() {
+            let watch = self.watch(stop);
+            self.task.get_or_insert_default().spawn(watch);
+        }
         self
     }
 

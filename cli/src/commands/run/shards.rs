@@ -12,6 +12,7 @@
 //! shards. The tree of this process therefore excludes each working guardian, with its descendants.
 
 use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
 use std::ffi::OsString;
 use std::time::Duration;
 
@@ -129,7 +130,10 @@ impl Worker<'_> {
         self.strays.borrow_mut().exclude_child(pid);
         let hold = hold_time(shard.grant().ttl());
         let mut command = ShardCommand { worker: self, shard: &shard, guardian, hold, sent: None };
-        let end = command.supervise().await;
+        let end = tokio::select! {
+            end = command.supervise() => end,
+            never = warn_if_slow(&shard) => match never {},
+        };
         self.strays.borrow_mut().include_child(pid);
         match end {
             CommandEnd::Stopped | CommandEnd::Exited(0) => Ok(()),
@@ -280,6 +284,16 @@ impl ShardCommand<'_> {
             *end = Some(CommandEnd::Stopped);
         }
     }
+}
+
+async fn warn_if_slow(shard: &Shard) -> Infallible {
+    shard.cancelled().await;
+    let name = quoted(shard.grant().name());
+    let ttl = shard.grant().ttl();
+    sleep(ttl).await;
+    let effect = if shard.is_held() { "so the shard cannot move" } else { "and its lease is lost" };
+    say(format!("warning: the work of shard {name} still runs {ttl:?} after its cancellation, {effect}"));
+    std::future::pending().await
 }
 
 /// Reads an exit code as a shell does.

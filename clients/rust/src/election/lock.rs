@@ -68,7 +68,7 @@ impl Session {
         let _registration = closing.register();
         let guard = tokio::select! {
             biased;
-            () = closing.requested() => Err(Error::Unavailable(Unavailable::Closed)),
+            () = closing.all_cancelled() => Err(Error::Unavailable(Unavailable::Closed)),
             held = hold => held,
         }?;
         let margin = StopMargin::usual(guard.grant().ttl());
@@ -110,7 +110,7 @@ async fn supervise<T>(term: &Term, work: impl Future<Output = T>) -> std::thread
     let stop = async {
         tokio::select! {
             () = term.cancelled() => {}
-            () = term.session.shared.closing.requested() => term.cancel(),
+            () = term.session.shared.closing.all_cancelled() => term.cancel(),
         }
     };
     tokio::select! {

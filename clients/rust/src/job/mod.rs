@@ -136,9 +136,12 @@ impl Job {
         self.cancellation.deliver(Cause::Loss(why.unwrap_or(LossReason::Expired)));
     }
 
-    /// Like [`Guard::ending`], for the job's lease or its marker.
+    /// Like [`Guard::ending`], for the job's lease or its marker. Once it has returned a reason, the
+    /// job is [cancelled](Job::cancelled).
     pub fn ending(&self) -> Option<LossReason> {
-        self.guard.ending().or_else(|| self.marker()?.ending())
+        let why = self.guard.ending().or_else(|| self.marker()?.ending())?;
+        self.cancellation.deliver(Cause::Loss(why.clone()));
+        Some(why)
     }
 
     /// The same as [`Job::cancelled`].

@@ -32,7 +32,7 @@ use crate::job::wait::{Wait, is_done};
 use crate::job::{Attempt, release};
 use crate::retry::Retry;
 use crate::stop_margin::StopMargin;
-use crate::warning::{is_command, warn};
+use crate::warning::warn;
 use crate::{Acquire, Error, Guard, Job, JobEnd, LossReason, Once, Session, Unknown};
 
 /// The default of [`OnceOptions::remember`].
@@ -217,10 +217,7 @@ impl Request<'_> {
         }
         attempt.max_time = self.options.max_time.map(|limit| TimeLimit::start(&guard, self.key, limit));
         let mut job = Job::new(guard, attempt, self.margin);
-        // The command has its own deadlines, and kills a job that misses them.
-        if !is_command() {
-            job.watch(&self.acquire.holder);
-        }
+        job.watch(&self.acquire.holder);
         Ok(Start::Due(job))
     }
 
