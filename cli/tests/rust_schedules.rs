@@ -3,7 +3,7 @@
 use std::future::{Ready, pending, ready};
 use std::time::Duration;
 
-use tenure_client::{Code, Error, Schedule, Session};
+use tenure_client::{Acquire, Code, Error, Schedule, Session};
 use tokio::sync::Notify;
 
 use crate::rust_client::{in_time, start};
@@ -75,7 +75,8 @@ mod slow {
         let work = async |_| {
             // Without the option, a close waits for 3 s.
             let closed = tokio::time::timeout(Duration::from_secs(4), session.clone().close()).await;
-            if closed.is_ok() { Err("the close did not wait") } else { Ok(()) }
+            assert!(closed.is_err(), "the close did not wait");
+            session.with_lock(Acquire::new("step", "h"), async |_| Ok::<(), Error>(())).await
         };
         let schedule = schedule(&session).finish_within(WITHIN);
         let (run, result) = tokio::join!(

@@ -307,7 +307,7 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
         ("namespace", "name")
         if verb in ("claim", "acquire")
         else ("token",)
-        if "token" in body
+        if "token" in body and verb != "stuck"
         else ()
     )
     for field in told:

@@ -22,14 +22,19 @@ def work(guard: tenure.sync.Guard) -> None:
     exec(statement, {"guard": guard, "service": service, "subprocess": subprocess, "time": time})
 
 
-if kind == "lock":
-    with service.lock("a", timeout=30, ttl=3) as held:
-        held.run(work, held)
-elif kind == "leader":
-    service.leader("a", ttl=3)(work)
-elif kind == "shard":
-    service.shards("a", count=1, every=1, ttl=3)(work)
-else:
-    service.job("a", cron="17 4 9 7 *", zone="UTC", ttl=3, finish_within=0.2)(work)
-if kind != "lock":
+def main() -> None:
+    if kind == "lock":
+        with service.lock("a", timeout=30, ttl=3) as held:
+            held.run(work, held)
+        return
+    if kind == "leader":
+        service.leader("a", ttl=3)(work)
+    elif kind == "shard":
+        service.shards("a", count=1, every=1, ttl=3)(work)
+    else:
+        service.job("a", cron="17 4 9 7 *", zone="UTC", ttl=3, finish_within=0.2)(work)
     service.run()
+
+
+if __name__ == "__main__":
+    main()

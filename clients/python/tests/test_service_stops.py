@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from server import run_program
@@ -54,6 +55,19 @@ class Blocking(ServiceTest):
             until("the term", began.is_set)
         self.assertEqual(self.ends("a"), ["released"])
 
+    def test_short_waits_end_at_a_stop(self):
+        service, began = self.new_service(), threading.Event()
+
+        @service.leader("a")
+        def work(guard):
+            began.set()
+            while not guard.lost(timeout=0.1):
+                pass
+
+        with service:
+            until("the term", began.is_set)
+        self.assertEqual(self.ends("a"), ["released"])
+
     def test_callback_is_forgotten_with_its_call(self):
         service, calls, callbacks = self.new_service(), [], []
 
@@ -93,7 +107,8 @@ class Blocking(ServiceTest):
         with self.assertLogs("tenure"):
             with self.assertRaises(tenure.LeaseLost), service.lock("a", timeout=5, ttl=6) as guard:
                 self.revoke(guard)
-                until("the stop", lambda: not guard.is_held())
+                with ThreadPoolExecutor(1) as pool:
+                    pool.submit(until, "the stop", lambda: not guard.is_held())
             with service.lock("b", timeout=5, ttl=6) as guard:
                 self.revoke(guard)
                 until("the notice", lambda: guard.ending)
@@ -135,6 +150,16 @@ class Async(ServiceTest):
 
         with self.assertLogs("tenure"):
             self.assertEqual(asyncio.run(main()), (0, True))
+
+    def test_lock_keeps_the_programs_executor(self):
+        service = self.new_service()
+
+        async def main():
+            asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1, "own"))
+            async with service.lock("a", timeout=5):
+                return await asyncio.to_thread(lambda: threading.current_thread().name)
+
+        self.assertEqual(asyncio.run(main()), "own_0")
 
     def test_leader_keeps_its_lease_for_its_threads(self):
         service = self.new_service()

@@ -78,6 +78,8 @@ class Leaders(ServiceTest):
             self.assertEqual(until("both reports", shown), expected)
         self.assertEqual(sum("has taken over" in line for line in log.output), 2)
         self.assertTrue(service.health().healthy)
+        report = {"name": self.lease("a"), "holder": "h", "token": "1", "reason": "slow_call"}
+        service.session._runner.call(lambda: service.session._inner._channel.ask("stuck", **report))
         may_end.set()
 
     def test_error_of_a_call_shows_in_the_unstable_election(self):

@@ -112,6 +112,38 @@ def test_paused_work_gets_time_to_stop(start):
     assert program.read().startswith(program.lease), "the leader has not returned"
 
 
+def test_work_that_waits_for_a_release_in_an_outage_does_not_end_the_process(stack):
+    statement = """
+try:
+    with service.lock("inner", timeout=30):
+        print("locked", flush=True)
+        guard.sleep(300)
+finally:
+    print("stopped", flush=True)
+"""
+    server = Server(stack)
+    program = Program(stack, server, "leader", statement)
+    assert program.read() == "locked"
+    server.kill()
+    assert program.read() == "stopped"
+
+
+def test_pool_of_the_program_survives_the_stop_of_its_first_user(start):
+    statement = """
+from concurrent.futures import ProcessPoolExecutor
+with ProcessPoolExecutor(1) as pool:
+    print(pool.submit(str, "began").result(), flush=True)
+    while guard.is_held():
+        time.sleep(0.01)
+    time.sleep(0.2)
+    print(pool.submit(str, "works").result(), flush=True)
+"""
+    program = start("job", statement)
+    assert program.read() == "began"
+    program.process.terminate()
+    assert program.read() == "works"
+
+
 def test_children_are_killed_before_the_loss_and_the_process_stays(start):
     program = start("leader", STUBBORN)
     child = int(program.read())

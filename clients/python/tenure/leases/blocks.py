@@ -29,6 +29,8 @@ class Block:
     task: asyncio.Task[object] | None = None
     #: Only in the call of a blocking work: raises Cancelled if that must stop.
     check: Callable[[], None] | None = None
+    #: Until when that work counts as waiting for Tenure itself, on `native.monotonic()`.
+    waits_until: float = 0.0
     #: Called at the block's end.
     cleanups: tuple[Callable[[], object], ...] = ()
 

@@ -35,10 +35,13 @@ class Holding:
         self._is_borrowed = False
         #: Whether the outermost block has ended.
         self._is_finished = False
+        #: Whether any thread has learned of a stop from `is_held` or `ensure_held`.
+        self._saw_stop = False
 
     def is_held(self) -> bool:
         """Whether this process holds the lease, and its work may continue. Thread-safe."""
         if self._interruption():
+            self._saw_stop = True
             self._note_loss_seen()
             return False
         return self.remaining() > 0
@@ -59,6 +62,7 @@ class Holding:
             raise asyncio.CancelledError
         self._ensure_believed()
         if error := self._interruption():
+            self._saw_stop = True
             self._note_loss_seen()
             raise error
 
@@ -181,7 +185,10 @@ class Holding:
     def _error_after(self, block: Block, was_cancelled: bool) -> LeaseLost | None:
         """What a call of `run` raises. Work that has not seen a stop has done everything."""
         loss = self._error() if was_cancelled else self._loss()
-        return loss or (self._interruption() if was_cancelled or block.saw_loss else None)
+        return loss or (self._interruption() if was_cancelled else self._seen_stop(block))
+
+    def _seen_stop(self, block: Block) -> LeaseLost | None:
+        return self._interruption() if block.saw_loss or self._saw_stop else None
 
     def _ensure_believed(self) -> None:
         if error := self._error():
@@ -243,7 +250,7 @@ class Holding:
 
     def _close_block(self, block: Block) -> LeaseLost | None:
         """Returns the stop that has cut the block short, if any."""
-        stop = self._interruption() if block.saw_loss else None
+        stop = self._seen_stop(block)
         self._blocks = [other for other in self._blocks if other is not block]
         blocks.leave(block)
         if block.task is not None:

@@ -16,7 +16,8 @@ LOSS_SECONDS, STOP_SECONDS = 1.0, 60.0
 REPORT_SECONDS = 20.0
 
 _PROBLEMS = {
-    "outlived_lease": "the work under {!r} still runs after the loss of its lease",
+    "outlived_lease": "the work under {!r} still runs after the loss of its lease: "
+    "call guard.ensure_held() between its steps",
     "ignores_stop": "the work under {!r} still runs a minute after it was asked to stop: "
     "call guard.ensure_held() between its steps",
     "slow_call": "one call of the work under {!r} has taken over a minute: "

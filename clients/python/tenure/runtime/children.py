@@ -33,7 +33,11 @@ class Children:
         found = {}
         while pending:
             pid = pending.pop()
-            if pid not in found and (start_time := _start_time(pid)) is not None:
+            if (
+                pid not in found
+                and not _is_shared(pid)
+                and (start_time := _start_time(pid)) is not None
+            ):
                 found[pid] = start_time
                 pending += _children(f"{pid}/task/*")
         self._signalled = self._signalled | found
@@ -53,6 +57,13 @@ def _children(threads: str) -> list[int]:
         for file in Path("/proc").glob(f"{threads}/children"):
             pids += map(int, file.read_bytes().split())
     return pids
+
+
+# A work may be the first to use a pool of `multiprocessing` that serves the whole program.
+def _is_shared(pid: int) -> bool:
+    with contextlib.suppress(OSError):
+        return b"from multiprocessing." in Path(f"/proc/{pid}/cmdline").read_bytes()
+    return False
 
 
 # In clock ticks since the boot. None if the process has ended.

@@ -10,7 +10,6 @@ Modules:
     tasks       the threads of leaders and jobs
     calls       one call of the program's work
     coroutines  runs an async work on the program's event loop
-    executor    counts the threads of async work
     lock        the block of a lock
     hosts       what web servers, Celery and Django need
     spans       OpenTelemetry

@@ -7,12 +7,16 @@ threads that it has started with `asyncio.to_thread`. The lease is not released 
 import asyncio
 import contextlib
 import time
-from collections.abc import Awaitable
+import weakref
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 from ..leases import blocks
 from ..runtime import native, timers
 from ..sync import Guard, green
 from ..sync.work import POLL_SECONDS
+
+_counting_loops: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
 
 
 class Loop:
@@ -57,11 +61,33 @@ def _run_until_stopped(loop: asyncio.AbstractEventLoop) -> None:
 
 
 def count_threads() -> None:
-    """Makes the threads of the running loop's `asyncio.to_thread` a part of their caller's work."""
-    # Python's thread pools have a fork hook that deadlocks if a signal handler forks during a fork.
-    from .executor import install
+    """Makes the threads of the running loop's `asyncio.to_thread` a part of their caller's work. It
+    wraps the loop's method, because another default executor would replace the program's own."""
+    loop: Any = asyncio.get_running_loop()
+    if loop in _counting_loops:
+        return
+    submit = loop.run_in_executor
 
-    install()
+    def run_in_executor(executor: object, function: Callable[..., object], *args: object) -> Any:
+        if executor is not None or not (grants := blocks.enclosing_grants()):
+            return submit(executor, function, *args)
+        futures: list[asyncio.Future[object]] = []
+
+        def run() -> object:
+            try:
+                # In this order, a cancelled work either waits for this call, or prevents it.
+                for grant in grants:
+                    grant.threads.add(run)
+                return None if futures and futures[0].cancelled() else function(*args)
+            finally:
+                for grant in grants:
+                    grant.threads.discard(run)
+
+        futures.append(submit(None, run))
+        return futures[0]
+
+    _counting_loops.add(loop)
+    loop.run_in_executor = run_in_executor
 
 
 class AsyncCall:

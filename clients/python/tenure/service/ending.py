@@ -68,6 +68,7 @@ def _started() -> list[Replica]:
 
 
 def _stop_tasks(stopping: list[Replica]) -> None:
+    work.is_process_ending.append(None)
     for replica in stopping:
         replica.begin_stop()
     for replica in stopping:

@@ -38,6 +38,8 @@ class RequestLimit(int):
 
 def limit_requests(worker: Worker) -> RequestLimit:
     """Replaces the worker's limit."""
+    if isinstance(worker.max_requests, RequestLimit):  # Another service has started.
+        return worker.max_requests
     limit = worker.max_requests = RequestLimit(worker.max_requests)
     if hasattr(uvicorn := getattr(worker, "config", None), "limit_max_requests"):
         uvicorn.limit_max_requests = limit  # type: ignore[union-attr]

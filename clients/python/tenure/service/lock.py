@@ -10,7 +10,7 @@ from types import TracebackType
 from ..belief import Lost
 from ..leases import blocks
 from ..outcome import Busy, NestedHold, Refused, TenureError, Unavailable, not_acquired
-from ..runtime import native, terminate
+from ..runtime import native, terminate, timers
 from ..sync import Guard, Session, awaiting
 from .coroutines import count_threads
 from .spans import span
@@ -129,6 +129,8 @@ class Lock:
     def _open(self, guard: Guard) -> Guard:
         self._guard = guard
         guard._inner._grant.on_tick = self._check_age
+        if self._max_time is not None and self._max_time <= timers.STEP_SECONDS:
+            guard._runner.soon(self._check_age)
         self._locks.open.add(self)
         self._check_open()
         return guard
@@ -140,9 +142,14 @@ class Lock:
     # A generator that its caller abandons never leaves its block.
     def _check_age(self) -> None:
         grant, limit = self._guard._inner._grant, self._max_time or LONG_HOLD_SECONDS
-        if self._guard.held_for() < limit:
+        if (left := limit - self._guard.held_for()) <= timers.STEP_SECONDS:
+            grant.on_tick = None
+            timers.call_later(max(left, 0), self._reach_limit, limit)
+
+    def _reach_limit(self, limit: float) -> None:
+        grant = self._guard._inner._grant
+        if grant.lost():
             return
-        grant.on_tick = None
         hold = "its block at {}:{} has run for {:g} s".format(*self._place, limit)
         if self._max_time is None:
             _log.warning(

@@ -12,6 +12,7 @@ import asyncio
 import time
 from dataclasses import replace
 
+from ..configuration.mistakes import warn_once
 from ..elections.terms import CLOSE_SECONDS
 from ..leadership import Health
 from ..outcome import OtherCluster
@@ -104,7 +105,12 @@ class Replica:
             running = [task for task in self.tasks if task.is_running]
             is_over = all(waited >= task.finish_within + CLOSE_SECONDS for task in running)
             if is_over or not self._pause():
-                return
+                break
+        for task in running if is_over else ():
+            warn_once(
+                f"{task.name!r} has not stopped, so its lease stays held until it ends or expires: "
+                "call guard.ensure_held() between its steps"
+            )
 
     def close_locks(self) -> None:
         """Step 2."""

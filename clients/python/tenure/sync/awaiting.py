@@ -40,7 +40,7 @@ class AsyncBlock:
 
     def __init__(self, held: Guard) -> None:
         inner = held._inner
-        self._held, self._scope = held, CancelScope(inner._repeat_cancellation)
+        self._held, self._scope = held, CancelScope()
         self._block = inner._open_block(inner._new_block())
         held._runner.blocks[self._block] = threading.current_thread()
         self._listeners = contextlib.ExitStack()

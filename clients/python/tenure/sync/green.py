@@ -35,7 +35,7 @@ def exit_exception() -> type[BaseException]:
     return SystemExit
 
 
-def start_daemon(name: str, target: Callable[[], None]) -> None:
+def start_daemon(name: str, target: Callable[[], object]) -> None:
     """Starts a daemon thread. Under gevent it is a greenlet, which continues in a forked child."""
 
     def run() -> None:
@@ -48,7 +48,7 @@ def start_daemon(name: str, target: Callable[[], None]) -> None:
     threading.Thread(target=run, name=name, daemon=True, context=Context()).start()
 
 
-def starter() -> Callable[[Callable[[], None]], None]:
+def starter() -> Callable[[Callable[[], object]], None]:
     """A function with which any thread starts a thread or greenlet beside the current one."""
     if not is_green():
         return lambda target: start_daemon("tenure work", target)

@@ -53,7 +53,8 @@ class Holding:
 
     def sleep(self, duration: Duration) -> None:
         """Like `time.sleep`, but raises as `ensure_held` does as soon as the work must stop."""
-        reject_event_loop()
+        if native.running_loop() is not None:
+            raise RuntimeError("guard.sleep would block the event loop: use `await asyncio.sleep`")
         ends = native.monotonic() + seconds("duration", duration)
         wakeups: green.Mailbox[None] = green.Mailbox()
         with waking(wakeups, [*self._inner._grants, *blocks.enclosing_grants()]):
@@ -67,6 +68,8 @@ class Holding:
         """Calls `callback` once, in a new thread, when the work must stop or the lease is lost. Use
         it to end a library's own loop. It is forgotten at the end of the enclosing work or block."""
         check_function("on_stop", callback)
+        if inspect.isfunction(callback):
+            inspect.signature(callback).bind()  # Otherwise it would fail only at the stop.
         inner, start_thread, first = self._inner, green.starter(), [None]
         own = blocks.enclosing(inner._grants[0])
 

@@ -28,7 +28,7 @@ from . import green, shutdown
 from .deadline import Deadline
 from .exchange import WAKE_SECONDS
 from .short import ShortLocks
-from .work import unaware
+from .work import unaware, waiting
 
 
 def reject_event_loop() -> None:
@@ -96,7 +96,7 @@ class Call[Result]:
 class Runner:
     """The background thread of one session in one process."""
 
-    def __init__(self, session: Session, exit_if_stuck: bool = False) -> None:
+    def __init__(self, session: Session, exit_if_stuck: bool) -> None:
         self.session = session
         #: Whether work that outlives its lease ends the process. False once a close has begun.
         self.exit_if_stuck = exit_if_stuck
@@ -141,7 +141,7 @@ class Runner:
         false, the first call on a session of `connect` fails if no member can be reached.
 
         If the loop is stuck after `limit` seconds, the call ends as after an interruption, and raises
-        Unknown. A read raises Unavailable. A longer wait in a work that must stop raises Cancelled."""
+        Unknown. A read raises Unavailable. In a work that must stop, only a release waits."""
         reject_event_loop()
         self._start()
         caller = threading.current_thread()
@@ -149,13 +149,13 @@ class Runner:
         connects = connects and not is_release
         call = Call(lambda: self._serve(work, caller, connects), finished.put, discard, is_release)
         deadline = Deadline(limit, self.soon)
-        works = [] if is_release or limit <= DEADLINE_SECONDS else unaware()
+        works = [] if is_release else unaware()
         # A greenlet that waits here survives a fork, and Ctrl-C ends no wait on Windows.
         step = timers.STEP_SECONDS if native.is_green() or sys.platform == "win32" else 3_600
         try:
             self._mailboxes.add(finished)
             self.soon(call.begin)
-            with waking(finished, [grant for block in works for grant in block.grants]):
+            with waiting(), waking(finished, [one for block in works for one in block.grants]):
                 while not deadline.is_missed():
                     is_alive = not self._has_ended and not self.is_inherited()
                     check_stops(works, may_exit=not is_release)

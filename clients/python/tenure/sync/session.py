@@ -142,7 +142,7 @@ class Session:
     #: The namespace of each call that names none.
     namespace = DynamicNamespace(lambda self: self._inner.namespace)
 
-    def __init__(self, inner: session.Session, exit_if_stuck: bool = False) -> None:
+    def __init__(self, inner: session.Session, exit_if_stuck: bool) -> None:
         self._inner = inner
         self._new_runner = functools.partial(Runner, inner, exit_if_stuck)
         self._runners: dict[Process, Runner] = {process(): self._new_runner()}

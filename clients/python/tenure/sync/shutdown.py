@@ -107,6 +107,7 @@ def _stop_threads() -> None:
     global _is_stopping
     if not _is_stopping:
         _is_stopping = True
+        work.is_process_ending.append(None)
         spared = _spared.copy()
         for job in spared.values():
             job.shut_down()

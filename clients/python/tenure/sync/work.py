@@ -4,12 +4,13 @@ The work of a leader, a job or a shard that does not ask could run beside its su
 
     stop ──▶ SIGTERM to its children ──▶ a sixth of the ttl ──▶ SIGKILL ──▶ the loss ends the process
 
-A planned stop forces nothing, except that a job's children get their SIGTERM.
+A planned stop forces nothing. Children get their SIGTERM only under a job, or if the process exits.
 """
 
 import asyncio
 import contextlib
 import faulthandler
+import math
 import os
 import sys
 import time
@@ -25,22 +26,43 @@ from ..runtime.children import Children
 from ..scheduling.job_guard import JobGuard
 
 POLL_SECONDS = 0.05
+#: The time that a work gets to return after a call of Tenure, in seconds.
+RETURN_SECONDS = 0.5
 #: EX_SOFTWARE of sysexits.h.
 EXIT_CODE = 70
 
 #: The running calls of leaders, jobs and shards.
 supervised: set[Work] = set()
+#: Has an item once the process has begun to exit.
+is_process_ending: list[None] = []
 
 
 class Cancelled(BaseException):
     """Raised by the guard, or by a waiting call of Tenure, inside a blocking work that must stop. Do
     not catch it. It is not an `Exception`, so `except Exception` lets it pass."""
 
+    #: The call that must end.
+    block: Block | None = None
+
 
 def unaware() -> list[Block]:
     """The calls around the current code that have not learned of a stop. The others may be in their
     cleanup, which may need locks."""
     return [block for block in blocks.around() if block.check and not block.saw_loss]
+
+
+@contextlib.contextmanager
+def waiting() -> Iterator[None]:
+    """Surrounds a call of Tenure. In an outage, a work that has stopped at once can wait here for
+    the release of an inner lock. That must not end the process."""
+    around = blocks.around()
+    try:
+        for block in around:
+            block.waits_until = math.inf
+        yield
+    finally:
+        for block in around:
+            block.waits_until = native.monotonic() + RETURN_SECONDS
 
 
 class Work:
@@ -59,7 +81,7 @@ class Work:
                 self._check()
                 return [work()]
         except Cancelled as error:
-            if error.args != (self.block,):
+            if error.block is not self.block:
                 raise
             return []
 
@@ -72,9 +94,11 @@ class Work:
         return found
 
     def _check(self) -> None:
-        if self._guard._loss() or self._guard._interruption():
+        if cause := self._guard._loss() or self._guard._interruption():
             self.block.saw_loss = True
-            raise Cancelled(self.block)
+            cancelled = Cancelled(str(cause))
+            cancelled.block = self.block
+            raise cancelled
 
     @contextlib.contextmanager
     def _supervised(self) -> Iterator[None]:
@@ -83,10 +107,16 @@ class Work:
                 supervised.add(self)
                 yield
             finally:
-                # The children of a shell outlive its SIGTERM, and still need the lease.
-                while self._children.running():
-                    time.sleep(POLL_SECONDS)
+                self._await_children()
                 supervised.discard(self)
+
+    # The children of a shell outlive its SIGTERM, and still need the lease.
+    def _await_children(self) -> None:
+        kill_at = native.monotonic() + self.block.grants[0].ttl / 6
+        while self._children.running():
+            if native.monotonic() >= kill_at:
+                self.signal_children(kills=True)
+            time.sleep(POLL_SECONDS)
 
     def _on_change(self) -> None:
         if self._task is None:
@@ -102,7 +132,9 @@ class Work:
                 return
             left = min(grant.remaining() for grant in guard._grants)
             is_at_risk = left <= ttl / 5 or any(one.belief.doom for one in guard._grants)
-            if not has_terminated and (is_at_risk or isinstance(guard, JobGuard)):
+            if not has_terminated and (
+                is_at_risk or is_process_ending or isinstance(guard, JobGuard)
+            ):
                 has_terminated = True
                 self.signal_children(kills=False)
             # After its children's death, the work has one more pause to end by itself.
@@ -114,7 +146,9 @@ class Work:
     def _exit(self, loss: str) -> None:
         assert self._may_exit is not None
         is_blocking = self.block.task is None or self.block.grants[0].threads
-        if not is_blocking or not self._may_exit() or kit.running or _is_attended():
+        if not is_blocking or native.monotonic() < self.block.waits_until:
+            return
+        if not self._may_exit() or kit.running or _is_attended():
             return
         try:  # Not through `logging`, whose handlers can block.
             message = (
@@ -143,3 +177,4 @@ def _is_attended() -> bool:
 
 
 system.register_at_fork(after_in_child=supervised.clear)
+system.register_at_fork(after_in_child=is_process_ending.clear)

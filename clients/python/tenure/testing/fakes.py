@@ -169,4 +169,4 @@ def _unconnected() -> session.Session:
 # All blocking fakes of a process share one thread.
 @functools.cache
 def _runner(_owner: Process) -> Runner:
-    return Runner(_unconnected())
+    return Runner(_unconnected(), exit_if_stuck=False)

@@ -21,7 +21,7 @@ class _LocalLocks(Locks):
     """Locks within this process. Waiters are not served in order."""
 
     def __init__(self) -> None:
-        super().__init__(Session(_unconnected()))
+        super().__init__(Session(_unconnected(), exit_if_stuck=False))
         self._guards: dict[str, Guard] = {}
         self._tokens = itertools.count(1)
         self._mutex = threading.Lock()

@@ -59,7 +59,7 @@ class Server:
     def session(self) -> sync.Session:
         """A session of `tenure.sync`, which closes with the server."""
         if self._session is None:
-            self._session = sync.Session(self.connect())
+            self._session = sync.Session(self.connect(), exit_if_stuck=False)
         return self._session
 
     def connect(self) -> Session:

@@ -2,7 +2,7 @@
 
 use futures_util::FutureExt as _;
 use tenure_client::testing::FakeLease;
-use tenure_client::{Code, Error};
+use tenure_client::{Code, Error, Job};
 
 #[tokio::test]
 async fn fake_guard_records_its_value_and_release() {
@@ -52,9 +52,11 @@ async fn fake_stands_for_a_shard_and_a_scheduled_run() {
 
 #[tokio::test]
 async fn revoke_cancels_a_job() {
-    let lease = FakeLease::new("job", 7);
-    let job = lease.occurrence("k");
-    lease.revoke("drill");
-    assert!(job.is_cancelled() && job.is_held());
-    assert!(matches!(job.finish().await, Err(Error::Refused(problem)) if problem.code == Code::Lost));
+    for must_stop in [Job::is_cancelled, |job: &Job| job.ending().is_some()] {
+        let lease = FakeLease::new("job", 7);
+        let job = lease.occurrence("k");
+        lease.revoke("drill");
+        assert!(must_stop(&job) && job.is_held());
+        assert!(matches!(job.finish().await, Err(Error::Refused(problem)) if problem.code == Code::Lost));
+    }
 }

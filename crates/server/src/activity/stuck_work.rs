@@ -51,7 +51,9 @@ impl StuckReports {
         let mut reports = locked(&self.0);
         let grant = (key, token);
         let first_ms = reports.remove(&grant).map_or(now_ms, |earlier| earlier.first_ms);
-        if reports.len() < REPORTS_MAX {
+        // The slow calls of one large pool must not hide worse reports.
+        let limit = if reason == StuckReason::SlowCall { REPORTS_MAX / 2 } else { REPORTS_MAX };
+        if reports.len() < limit {
             reports.insert(grant, Report { holder, reason, first_ms, last_ms: now_ms });
         }
     }

@@ -316,6 +316,17 @@ fn stuck_work_is_limited_and_lasts_a_minute_after_its_last_report() {
 }
 
 #[test]
+fn slow_calls_leave_room_for_worse_reports() {
+    let activity = Activity::default();
+    for counter in 1..=1_024 {
+        report_stuck(&activity, counter, StuckReason::SlowCall, START_MS);
+    }
+    report_stuck(&activity, 2_000, StuckReason::OutlivedLease, START_MS);
+    let listed = activity.report(&Viewer::default(), START_MS).stuck_work;
+    assert!(listed.iter().any(|work| work.reason == StuckReason::OutlivedLease));
+}
+
+#[test]
 fn stuck_work_is_merged_over_members_of_any_version() {
     let members = [Activity::default(), Activity::default()];
     report_stuck(&members[0], 7, StuckReason::IgnoresStop, START_MS);

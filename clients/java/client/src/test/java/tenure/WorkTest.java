@@ -65,6 +65,31 @@ final class WorkTest {
   }
 
   @Test
+  void innerLockKeepsTheInterruptOfTheWorkAroundIt(TestServer server) throws Exception {
+    var isInterrupted = new CompletableFuture<Boolean>();
+    LockedWork<Boolean, Exception> inner =
+        term -> {
+          server.lose("work/outer");
+          while (!Thread.currentThread().isInterrupted()) {
+            LockSupport.park();
+          }
+          Thread.interrupted();
+          server.lose(term.name());
+          term.awaitCancellation();
+          return true;
+        };
+    try (Tenure client = Steps.patient(server).open()) {
+      LockedWork<Boolean, Exception> outer =
+          _ -> {
+            assertThrows(CancelledException.class, () -> client.withLock("work/inner", inner));
+            return isInterrupted.complete(Thread.currentThread().isInterrupted());
+          };
+      assertThrows(CancelledException.class, () -> client.withLock("work/outer", outer));
+    }
+    assertTrue(isInterrupted.getNow(false));
+  }
+
+  @Test
   void lockKeepsAnInterruptOfTheProgram(TestServer server) throws Exception {
     try (Tenure client = Steps.patient(server).open()) {
       client.withLock(

@@ -21,6 +21,8 @@ public final class Execution implements TermState {
   /** Work that ends this long after its time limit has ignored the cancellation. */
   private static final long OVERRUN_MS = 500;
 
+  private static final ThreadLocal<@Nullable Execution> CURRENT = new ThreadLocal<>();
+
   /** The program's work. */
   public interface Body {
     /** Runs it. */
@@ -57,6 +59,9 @@ public final class Execution implements TermState {
   private volatile @Nullable Thread thread;
 
   private volatile boolean hasInterrupted;
+
+  /** The work that encloses this one on its thread. */
+  private @Nullable Execution outer;
 
   /** The first grant is the one whose token the work sees. */
   Execution(Activity<?> activity, String title, List<Grant> grants, long maxTime, Body body) {
@@ -234,6 +239,15 @@ public final class Execution implements TermState {
     clearOwnInterrupt();
   }
 
+  /** This work may have consumed the only interrupt of an enclosing one. */
+  private void restoreOuterInterrupt() {
+    for (Execution one = outer; one != null; one = one.outer) {
+      if (one.hasInterrupted && end.get() != End.BY_ITSELF) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
   private void logCancellation(End cause) {
     if (cause == End.TIME_LIMIT) {
       Log.warn(title + " is cancelled: it has reached its " + Reasons.timeLimit(maxTime));
@@ -248,6 +262,8 @@ public final class Execution implements TermState {
   }
 
   private void work() {
+    outer = CURRENT.get();
+    CURRENT.set(this);
     try {
       if (isHeld()) {
         body.run(this);
@@ -259,6 +275,8 @@ public final class Execution implements TermState {
       end.compareAndSet(null, endAtReturn());
     } finally {
       leaveThread();
+      CURRENT.set(outer);
+      restoreOuterInterrupt();
       watch.end();
       cancelled.complete(true);
       returned.complete(true);

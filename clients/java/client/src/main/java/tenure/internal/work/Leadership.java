@@ -74,11 +74,14 @@ public final class Leadership extends Activity<Boolean> {
   }
 
   private void serve(Grant grant) {
+    if (stopped.isDone()) {
+      grant.release(0).await(session.deadline());
+      return;
+    }
     Execution execution = new Execution(this, toString(), List.of(grant), Clock.NEVER, body);
     Throwable error;
     try {
-      if (stopped.isDone()
-          || execute(execution, Execution::runOnNewThread) != Execution.End.BY_ITSELF) {
+      if (execute(execution, Execution::runOnNewThread) != Execution.End.BY_ITSELF) {
         return;
       }
       error = execution.error();
