@@ -126,7 +126,8 @@ def test_slow_worker_keeps_a_shard_until_its_work_has_ended(
     assert [it["end"]["why"] for it in ends if it["end"]["holder"].startswith(slow.name)] == [
         "transferred"
     ] * 2
-    assert f"{POOL}/3" in slow.log.read_text()
+    # The libraries report slow work only after a minute, which the conformance suite tests.
+    assert (f"{POOL}/3" in slow.log.read_text()) == (language == "command")
 
 
 @EACH
