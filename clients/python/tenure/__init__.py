@@ -26,6 +26,9 @@ Each part imports only those below it, and each folder's `__init__.py` lists its
     runtime                clocks, threads, signals and forks
 """
 
+import importlib
+import sys
+
 from . import sync
 from . import tls as tls
 from .belief import Lost
@@ -112,3 +115,12 @@ __all__ = [
     "sync",
 ]
 __version__ = "0.1.5"
+
+# Under `-X lazy_imports=all`, the hooks for forks and the exit would be registered late and in another
+# order, and the session's thread would import modules while another thread forks.
+if sys.get_lazy_imports() == "all":
+    sys.set_lazy_imports("normal")
+    try:
+        importlib.import_module("tenure.service.service")
+    finally:
+        sys.set_lazy_imports("all")

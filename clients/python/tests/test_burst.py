@@ -14,7 +14,6 @@ from tenure.leases.turns import STARTS
 
 RARE_WAKES = """
 import signal, sys, threading, time, tenure
-tenure.sync.runner.WAITERS_FEW = 0.001
 tenure.sync.shutdown.GRACE_SECONDS = 600
 session = tenure.sync.connect()
 session.hold(sys.argv[1])

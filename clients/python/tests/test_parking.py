@@ -79,6 +79,11 @@ def test_connection_imports_nothing(secured: dict[str, str]) -> None:
     assert run_program("-c", IMPORTS, **secured) == (0, "set()\n")
 
 
+def test_lazy_imports_postpone_no_hook() -> None:
+    program = "import sys, tenure; tenure.lease_name; print('tenure.service.ending' in sys.modules)"
+    assert run_program("-X", "lazy_imports=all", "-c", program) == (0, "True\n")
+
+
 @overlap()
 def test_slow_fork_costs_no_lease(secured: dict[str, str]) -> None:
     assert run_program("-c", SLOW_HOOK, **secured) == (0, "")
