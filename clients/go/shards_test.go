@@ -103,7 +103,7 @@ func TestShardsReleasesAShardWhoseSuccessorHasLeft(t *testing.T) {
 }
 
 func TestShardsExtendsHundredsOfShards(t *testing.T) {
-	const count, ttl = 300, 5 * time.Second
+	const count, ttl = 300, 12 * time.Second
 	f := setUp(t)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

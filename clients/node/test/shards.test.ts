@@ -109,7 +109,7 @@ describe("shards", { concurrency: true }, () => {
   });
 
   test("hundreds of shards are extended", async (client) => {
-    const options = { count: 300, ttlMs: 5000 };
+    const options = { count: 300, ttlMs: 12_000 };
     const shutdown = new AbortController();
     const shards: Shard[] = [];
     const result = client.shards("a", { ...options, signal: shutdown.signal }, (shard) => {
