@@ -82,7 +82,9 @@ class State:
 
     def is_finishing(self) -> bool:
         """Whether a shutdown waits for a job's `finish_within`, or for its cleanup after that."""
-        ends = [job._finish_by for job in self._jobs.copy() if job._finish_by is not None]
+        ends = [
+            job._grant.stopped_at or job._finish_by for job in self._jobs.copy() if job._finish_by
+        ]
         return any(self.channel.until(end + int(CLOSE_SECONDS * SECOND)) for end in ends)
 
     def stop_jobs(self) -> int:

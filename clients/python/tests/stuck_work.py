@@ -13,6 +13,7 @@ import tenure
 
 name, kind, statement = sys.argv[1:]
 options: dict[str, Any] = {}
+finish_within = 0.2
 exec(os.environ.get("SETUP", ""))
 service = tenure.Service(name, **options)
 
@@ -32,7 +33,7 @@ def main() -> None:
     elif kind == "shard":
         service.shards("a", count=1, every=1, ttl=3)(work)
     else:
-        service.job("a", cron="17 4 9 7 *", zone="UTC", ttl=3, finish_within=0.2)(work)
+        service.job("a", cron="17 4 9 7 *", zone="UTC", ttl=3, finish_within=finish_within)(work)
     service.run()
 
 

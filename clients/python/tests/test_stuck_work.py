@@ -144,6 +144,21 @@ with ProcessPoolExecutor(1) as pool:
     assert program.read() == "works"
 
 
+def test_second_ctrl_c_ends_the_wait_for_a_job(start):
+    setup = "import signal; signal.signal(2, signal.default_int_handler); finish_within = 300"
+    statement = """
+while not service._replica().is_stopping:
+    time.sleep(0.01)
+print("stopping", flush=True)
+time.sleep(300)
+"""
+    program = start("job", statement, setup)
+    program.process.send_signal(signal.SIGINT)
+    assert program.read() == "stopping"
+    program.process.send_signal(signal.SIGINT)
+    assert program.process.wait(60) == -signal.SIGINT
+
+
 def test_children_are_killed_before_the_loss_and_the_process_stays(start):
     program = start("leader", STUBBORN)
     child = int(program.read())

@@ -58,7 +58,10 @@ async def lead_outlasts_an_outage(trial: Trial) -> None:
     await started(lead)
     await relay.route(None)
     await until(lambda: "stopped" in lead.events[-1], lead)
-    assert await client.health(lead) == (True, False)
+    # The work ends a moment before its term.
+    while (health := await client.health(lead)) == (True, True):
+        pass
+    assert health == (True, False)
     terms = len(lead.events) // 3
     await relay.route(trial.home.address)
     await started(lead, terms + 1)

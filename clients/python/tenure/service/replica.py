@@ -123,8 +123,13 @@ class Replica:
 
     def stop(self) -> None:
         """All steps."""
-        self.stop_tasks()
-        self.close_locks()
+        try:
+            self.stop_tasks()
+            self.close_locks()
+        except KeyboardInterrupt:
+            self._is_interrupted = True
+            self.session._runner.stop_threads(spared=())
+            raise
         self.session._runner.close()
         if self._context is not None and not any(task.is_running for task in self.tasks):
             self._context.loop.close()
