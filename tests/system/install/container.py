@@ -50,6 +50,7 @@ class Container:
         mounts: dict[str, Path],
         env: dict[str, str] | None = None,
         network: str | None = None,
+        read_only: tuple[str, ...] = (),
     ) -> None:
         root, process = image.root, image.process
         steps: list[list[Word]] = [["mount", "--bind", "-o", "ro", root, root]]
@@ -59,7 +60,9 @@ class Container:
                 target.mkdir(exist_ok=True)
             else:
                 target.touch()
-            steps.append(["mount", "--bind", source, target])
+            steps.append(
+                ["mount", "--bind", "-o", "ro" if path in read_only else "rw", source, target]
+            )
         variables = [f"{name}={value}" for name, value in (env or {}).items()]
         self.env = ["env", "-i", *process["env"], *variables]
         self.user = [f"--setuid={process['user']['uid']}", f"--setgid={process['user']['gid']}"]

@@ -88,7 +88,13 @@ class Kubelet:
             target = self.image.root / mount["mountPath"].lstrip("/")
             target.parent.mkdir(parents=True, exist_ok=True)
         args = [expand(word, env) for word in container["args"]]
-        self.pods[pod] = Container(self.image, args, mounts, env, pod)
+        # A kubelet always mounts these kinds of volumes read-only.
+        read_only = tuple(
+            mount["mountPath"]
+            for mount in container["volumeMounts"]
+            if volumes[mount["name"]].keys() & {"configMap", "projected", "secret"}
+        )
+        self.pods[pod] = Container(self.image, args, mounts, env, pod, read_only)
         return self.pods[pod]
 
     def delete(self, pod: str) -> None:
