@@ -12,7 +12,8 @@ from collections import defaultdict
 from statistics import median
 
 import pytest
-from rig import Tenure
+import tenure
+from rig import Member, Tenure, new_folder, until
 
 from ..locks.rounds import cpu_of
 from . import events
@@ -118,3 +119,20 @@ def test_cost_at_rest(stack: contextlib.ExitStack) -> None:
     used = median(percent_of_a_core() for _ in range(RUNS))
     print(f"\nthe members use {used:.1f} % of a core, and {idle:.1f} % without {POOL}")
     assert not [term for term in fleet.terms() if term.start > since]
+
+
+def test_idle_service(stack: contextlib.ExitStack) -> None:
+    """A Python service in this process, with 256 shards and a call in each second."""
+    member = Member(stack, new_folder(stack, in_memory=True), ["--dev", "--data=data"])
+    member.start()
+    service = tenure.Service("billing", endpoints=member.address)
+    calls: list[int] = []
+    service.shards("outbox", count=256, every=1)(lambda shard: calls.append(shard.slot))
+    with service:
+        until("all shards", lambda: len(set(calls)) == 256)
+        calls.clear()
+        before = time.process_time()
+        time.sleep(REST_SECONDS)
+        used = (time.process_time() - before) / REST_SECONDS * 100
+    print(f"\nthe service uses {used:.1f} % of a core, for {len(calls)} calls")
+    assert len(set(calls)) == 256
