@@ -118,7 +118,7 @@ __version__ = "0.1.5"
 
 # Under `-X lazy_imports=all`, the hooks for forks and the exit would be registered late and in another
 # order, and the session's thread would import modules while another thread forks.
-if sys.get_lazy_imports() == "all":
+if hasattr(sys, "get_lazy_imports") and sys.get_lazy_imports() == "all":
     sys.set_lazy_imports("normal")
     try:
         importlib.import_module("tenure.service.service")
