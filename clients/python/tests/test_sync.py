@@ -47,6 +47,12 @@ class Sync(ServerTest):
         self.assertNotIn("held", self.server.ask(f"/v1/leases/default/{self.name}"))
         until("both threads end", lambda: set(threading.enumerate()) <= earlier)
 
+    def test_interrupted_release_keeps_its_cooldown(self) -> None:
+        guard = self.session.hold(self.name, ttl=300)
+        with mock.patch.object(guard._runner, "call", side_effect=KeyboardInterrupt):
+            self.assertRaises(KeyboardInterrupt, guard.release, cooldown=60)
+        until("the cooldown", lambda: self.session.get(self.name).cooldown, seconds=30)
+
     def test_threads_take_turns(self) -> None:
         counter = 0
 

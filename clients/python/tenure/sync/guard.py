@@ -13,10 +13,11 @@ from typing import Self
 
 from .. import guard
 from ..belief import Lost
-from ..configuration.arguments import Duration, WrongWork, seconds
+from ..configuration.arguments import Duration, WrongWork, cooldown_ms, seconds
 from ..connections.call import DEADLINE_SECONDS
 from ..leases import blocks, guard_base
 from ..leases.blocks import Block
+from ..leases.grant import cooldown_fields
 from ..outcome import TenureError, Unavailable, Unknown
 from ..runtime import native, signals, timers
 from ..scheduling.job_guard import JobGuard
@@ -194,10 +195,13 @@ class Holding:
         return self._runner.short_locks.release(self._inner._grants[0])
 
     # After an exception such as KeyboardInterrupt, no other code would release a plain lock.
-    def _end_if_interrupted(self, error: BaseException, block: Block) -> None:
+    def _end_if_interrupted(
+        self, error: BaseException, block: Block, cooldown: Duration = 0
+    ) -> None:
         async def release() -> None:
             with contextlib.suppress(Unavailable):
-                await self._inner._give_up("release", {})
+                fields = cooldown_fields(cooldown_ms("cooldown", cooldown))
+                await self._inner._give_up("release", fields)
 
         is_interrupted = not isinstance(error, Exception) or signals.is_raised_by_handler(error)
         if is_interrupted and not isinstance(self._inner, JobGuard):
@@ -303,8 +307,7 @@ class Guard(Holding):
                 release = functools.partial(self._inner.release, cooldown=cooldown)
                 self._runner.call(release, is_release=True, limit=self._release_limit())
         except BaseException as error:
-            if not cooldown:
-                self._end_if_interrupted(error, Block(self._inner._grants, releases=True))
+            self._end_if_interrupted(error, Block(self._inner._grants, releases=True), cooldown)
             raise
 
     def done(self) -> None:
