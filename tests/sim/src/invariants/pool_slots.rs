@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lease::batches::Command;
-use lease::{GrantNext, Instance, Key, Outcome, Token};
+use lease::{Change, GrantNext, Instance, Key, Outcome, Token};
 use replica::Handle;
 
 use super::{CheckResult, CommittedEntry, Ledger};
@@ -18,6 +18,8 @@ pub(crate) struct PoolSlots {
     pub(super) granted: BTreeMap<Instance, Token>,
     /// Whether the run has had a cluster version whose grants record no size.
     has_older_grants: bool,
+    /// Whether an entry was committed.
+    has_entry: bool,
 }
 
 /// The size whose waiters are owed the pool's free slots: that of the held slots, or else the only
@@ -33,6 +35,13 @@ pub(crate) fn owed_size(leader: &Handle, pool: &Key) -> Option<u32> {
 impl PoolSlots {
     pub(super) fn committed(&mut self, ledger: &Ledger, entry: &CommittedEntry<'_>) -> CheckResult {
         self.has_older_grants |= entry.table.settings().cluster_version == lease::CLUSTER_VERSION_SERVED;
+        // The first entry can raise the version after its grants, so no table shows the older one.
+        if !std::mem::replace(&mut self.has_entry, true) {
+            self.has_older_grants |= entry.outcomes().any(|(request, outcome)| {
+                matches!((&request.command, outcome), (Command::Set { changes, .. }, Outcome::Set { .. })
+                    if changes.iter().any(|change| matches!(change, Change::ClusterVersion(_))))
+            });
+        }
         if self.sizes.is_empty() {
             return Ok(());
         }
