@@ -118,6 +118,7 @@ __version__ = "0.1.5"
 
 # Under `-X lazy_imports=all`, the hooks for forks and the exit would be registered late and in another
 # order, and the session's thread would import modules while another thread forks.
+# The tests for Windows run Python 3.14, which has no lazy imports.
 if hasattr(sys, "get_lazy_imports") and sys.get_lazy_imports() == "all":
     sys.set_lazy_imports("normal")
     try:
