@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"tenure/internal/clock"
@@ -316,4 +317,118 @@ func (c *call) networkError() error {
 		return errNoResponse
 	}
 	return errors.Join(faults...)
+}
+
+// responseTimes has the durations of the last two successful attempts that did not wait for a lease.
+type responseTimes struct {
+	mu   sync.Mutex
+	last [2]time.Duration
+}
+
+func (r *responseTimes) record(d time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last = [2]time.Duration{r.last[1], d}
+}
+
+// usual is the faster of the two, so that one slow response does not delay a failover.
+func (r *responseTimes) usual() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return min(r.last[0], r.last[1])
+}
+
+// keepAliveDelay returns how long the member may delay an attempt, so that it shares a log entry
+// with others. That is at most a quarter of the hedge delay, and of the time to the deadline.
+func (r request) keepAliveDelay(now clock.Instant) time.Duration {
+	if !r.isKeepAlive {
+		return 0
+	}
+	ttl := time.Duration(r.body.TTL) * time.Millisecond
+	if r.deadline-now < ttl/2 {
+		return 0
+	}
+	return min(keepAliveDelayMax, ttl/50).Truncate(time.Millisecond)
+}
+
+// nextHedgeDelay returns how long to wait for an attempt before trying another member too. rounds
+// is the number of times that every endpoint has timed out in this call.
+func (r request) nextHedgeDelay(usual time.Duration, rounds int) time.Duration {
+	base := min(cmp.Or(r.hedgeDelay, hedgeDelayMax), hedgeDelayMax)
+	slow := max(2*usual, base<<min(rounds, 16))
+	return max(base, min(slow, cmp.Or(r.slowHedgeDelay, slowHedgeDelayDefault)))
+}
+
+// outcome judges a call without a successful attempt. It returns nil if a refusal proves that an
+// unanswered attempt has succeeded.
+func (c *call) outcome(ctx context.Context) error {
+	if c.foreign != nil {
+		return c.foreign
+	}
+	if c.refusal == nil {
+		failure := &Error{Kind: ErrUnavailable, Problem: c.last, cause: contextError(ctx)}
+		if len(c.unanswered) > 0 {
+			failure.Kind = ErrUnknown
+		} else if foreign := c.cluster.otherCluster(); foreign != nil && ctx.Err() != context.Canceled {
+			// With ErrUnavailable, the program would retry for ever.
+			return &Error{Kind: ErrOtherCluster, cause: errors.Join(errors.Unwrap(foreign), failure.cause)}
+		}
+		if failure.cause == nil || len(c.faults) > 0 {
+			failure.cause = errors.Join(failure.cause, c.networkError())
+		}
+		return failure
+	}
+	if len(c.unanswered) > 0 {
+		if end := c.ownEnd(); end != nil && end.Why == requestedEnds[c.path] {
+			return nil
+		}
+		if !c.isConclusive() && !c.endedBeforeAttempts() {
+			return &Error{Kind: ErrUnknown, Problem: *c.refusal, cause: errors.New("another attempt got no response")}
+		}
+	}
+	return &Error{Kind: c.refusal.kind(), Problem: *c.refusal, isClaim: c.nextSeq != nil}
+}
+
+var requestedEnds = map[string]string{pathRelease: "released", pathTransfer: "transferred", pathRevoke: "revoked"}
+
+// isConclusive reports whether the refusal decides the call, whatever its other attempts did.
+func (c *call) isConclusive() bool {
+	return c.body == nil || c.refusal.isMalformed() ||
+		c.path == pathAcquire && c.refusal.isDone() ||
+		(c.path == pathRelease || c.path == pathTransfer) && c.ownEnd() != nil
+}
+
+// ownEnd returns how the command's grant ended, if the refusal says so.
+func (c *call) ownEnd() *End {
+	if end := c.refusal.End; end != nil && end.Token == c.body.Token {
+		return end
+	}
+	return nil
+}
+
+func (c *call) endedBeforeAttempts() bool {
+	end := c.ownEnd()
+	return end != nil && !slices.ContainsFunc(c.unanswered, func(a *attempt) bool {
+		return discountDrift(end.Ago.Duration()) <= clock.Exact()-a.sentAt+time.Millisecond
+	})
+}
+
+// contextError returns ctx.Err() with the text of its cause, or ErrClosed.
+func contextError(ctx context.Context) error {
+	err := ctx.Err()
+	if err == nil {
+		return nil
+	}
+	cause := context.Cause(ctx)
+	if cause == err || cause == ErrClosed {
+		return cause
+	}
+	return fmt.Errorf("%w: %v", err, cause)
+}
+
+func deadlineOf(ctx context.Context) clock.Instant {
+	if deadline, ok := ctx.Deadline(); ok {
+		return clock.Now() + min(time.Until(deadline), clock.Never)
+	}
+	return clock.Never
 }

@@ -1,7 +1,10 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -210,4 +213,154 @@ func (l *Lease) hasMissedExtend() bool {
 
 func (l *Lease) logger() *slog.Logger {
 	return l.claimant.client.log.With("lease", l.Name(), "token", l.Token())
+}
+
+// belief is the time in which the client may act as the holder. The zero value has expired.
+type belief struct {
+	safeUntil clock.Instant
+	extendAt  clock.Instant
+}
+
+// newBelief counts from sentAt, because the grant may have started as soon as the request arrived.
+func newBelief(grant reply, sentAt clock.Instant, stopMargin time.Duration) belief {
+	if !grant.Confirmed {
+		return belief{}
+	}
+	ttl := min(grant.TTL.Duration(), ttlMax)
+	hold := min(grant.Hold.Duration(), discountDrift(ttl))
+	extendAfter := grant.ExtendAfter.Duration()
+	if extendAfter <= 0 || extendAfter > hold*2/3 {
+		extendAfter = ttl / 3
+	}
+	if stopMargin > 0 {
+		// Leave time for a slow extend, or a change of member, before the margin cancels the work.
+		extendAfter = min(extendAfter, (hold-stopMargin)/2)
+	}
+	return belief{safeUntil: sentAt + hold, extendAt: sentAt + extendAfter}
+}
+
+func (b belief) isValid() bool { return clock.Exact() < b.safeUntil }
+
+// This section ends a grant in the cluster, after belief in it has ended.
+
+// handover says how the holder gives up a grant. The zero value is a plain release.
+type handover struct {
+	successor string
+	cooldown  time.Duration // counts from the release
+	isFinish  bool          // the call `finish` releases the grant
+}
+
+// handOver releases or transfers the grant, and sets the lease's result.
+func (l *Lease) handOver() {
+	c := l.claimant
+	// The grants of a job end with its attempt, unless the job itself gives its lease up.
+	if l.handover.isFinish || c.key != "" && l.Err() != ErrReleased || problemOf(l.Err()).isGone() {
+		close(l.settled)
+		return
+	}
+	r := &releaser{claimant: c, how: l.handover}
+	var err error
+	if l.handover.successor != "" {
+		transfer := c.grantRequest(pathTransfer)
+		transfer.body.To = l.handover.successor
+		_, err = c.send(c.client.cleanup, transfer)
+	} else {
+		err = r.try(c.client.cleanup)
+	}
+	isGone := problemOf(err).isGone()
+	if l.result = cmp.Or(r.refusal, err); isGone && errors.Is(err, ErrRefused) {
+		l.result = l.lostBy(err)
+	}
+	close(l.settled)
+	if err != nil && !isGone {
+		c.client.schedule(clock.Now(), func() { c.insist(func() error { return r.try(c.client.cleanup) }) })
+	}
+}
+
+// releaser releases one grant. Every repeat keeps the cooldown, unless the cluster has refused it.
+type releaser struct {
+	claimant *claimant
+	how      handover
+	refusal  error // of the cooldown
+}
+
+// try makes one call, and a second one without the cooldown if the cluster refuses that.
+func (r *releaser) try(ctx context.Context) error {
+	c := r.claimant
+	_, err := c.send(ctx, c.releaseRequest(r.how.cooldown))
+	problem := problemOf(err)
+	if r.how.cooldown == 0 || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
+		return err
+	}
+	// The grant still exists, and would block the lease for its ttl.
+	r.refusal, r.how = err, handover{}
+	c.client.log.Warn("tenure: releasing a lease without its cooldown", "lease", c.grant.Name, "error", err)
+	return c.release()
+}
+
+// This section explains why a lease has ended against its holder's will.
+
+func (l *Lease) lostBy(cause error) *LostError {
+	lost := &LostError{Name: l.Name(), Token: l.Token(), cause: cause}
+	switch problem := problemOf(cause); {
+	case cause == ErrClosed:
+		lost.Why = "closed"
+	case problem.End != nil && problem.End.Token == l.Token():
+		lost.Why = problem.End.Why
+	case problem.isGone():
+		lost.Why = "lost"
+	case problem.is("ending"):
+		lost.Why = "revoked"
+	case problem.isRefusal():
+		lost.Why = "refused"
+	default:
+		lost.Why = "unheard"
+	}
+	return lost
+}
+
+// noteFailure records the failure of an extend's attempt. Belief can end before the call does.
+func (l *Lease) noteFailure(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// One member's refusal says more than the silence of another.
+	if problemOf(err).Code != "" || !problemOf(l.failure).isRefusal() {
+		l.failure = err
+	}
+}
+
+// expiryLocked returns why belief has expired.
+func (l *Lease) expiryLocked() error {
+	if problemOf(l.failure).isRefusal() {
+		return l.failure
+	}
+	return errors.New("no extend succeeded in time: " + l.diagnosisLocked())
+}
+
+// diagnosisLocked returns text, because a loss must not match the kind of one attempt's error.
+func (l *Lease) diagnosisLocked() string {
+	if l.failure != nil {
+		return "the last failure was: " + l.failure.Error()
+	}
+	// A running process would have seen the first attempt fail or time out.
+	overdue := (clock.Now() - l.belief.extendAt).Round(time.Millisecond)
+	if !l.isExtending || clock.Now() > l.belief.safeUntil+time.Second {
+		return fmt.Sprintf("this process was paused, suspended or starved, and its extend is %v overdue", overdue)
+	}
+	return fmt.Sprintf("no response within %v", overdue)
+}
+
+// report logs the first loss, revoke or stop margin of the lease.
+func (l *Lease) report(message string, cause error) {
+	if !l.isFake() && !l.isReported.Swap(true) {
+		l.logger().Warn("tenure: "+message, "cause", cause)
+	}
+}
+
+// reportLoss ignores Close. It also ignores the loss of a job's marker, which reports that itself.
+func (l *Lease) reportLoss() {
+	var lost *LostError
+	if errors.As(l.Err(), &lost) && lost.cause != ErrClosed && lost.Name == l.Name() {
+		l.claimant.client.spawn(func() { l.report("a lease is lost ("+lost.Why+")", lost.cause) })
+	}
 }

@@ -3,6 +3,7 @@ package tenure
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,9 +12,11 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"tenure/internal/clock"
+	"tenure/internal/credentials"
 	"tenure/internal/dial"
 	"tenure/internal/transport"
 )
@@ -226,4 +229,77 @@ func decode(body io.Reader, result any) error {
 		return err
 	}
 	return json.Unmarshal(data, result)
+}
+
+// listeners limits how many abandoned claims stay open at one member. The client closes the others,
+// but a stalled member can still execute them when it resumes. When an open claim ends, the member may
+// have resumed, so the search for the grants of the closed claims starts.
+type listeners struct {
+	mu       sync.Mutex
+	open     map[*attempt]bool // at most listenersMax
+	searches []func()          // for the closed claims; empty if open is
+}
+
+// admit reports whether a may stay open. If not, the next call of remove starts search.
+func (l *listeners) admit(a *attempt, search func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.open[a] && len(l.open) >= listenersMax {
+		l.searches = append(l.searches, search)
+		return false
+	}
+	if l.open == nil {
+		l.open = map[*attempt]bool{}
+	}
+	l.open[a] = true
+	return true
+}
+
+func (l *listeners) remove(a *attempt) {
+	l.mu.Lock()
+	delete(l.open, a)
+	searches := l.searches
+	l.searches = nil
+	l.mu.Unlock()
+	for _, search := range searches {
+		search()
+	}
+}
+
+// This section lets a client continue when its token or certificate has been replaced in its file.
+
+// errRenewed is the cause of a refusal that calls for an immediate retry.
+var errRenewed = errors.New("the credential has been replaced since")
+
+// identitySource supplies the current credentials of a client.
+type identitySource struct {
+	token credentials.Token
+	tls   func(timeout time.Duration) *tls.Config // for a new connection; nil if no endpoint uses TLS
+}
+
+// identity has the credentials of one request.
+type identity struct {
+	token string
+	tls   *tls.Config // a result of identitySource.tls; nil without TLS
+}
+
+// securedConn remembers the settings of its handshake.
+type securedConn struct {
+	*tls.Conn
+	config *tls.Config
+}
+
+// failure returns the error for an error response. If the member has refused the credential, it
+// reads the files again. That includes "forbidden", because a new token may have more rights.
+func (m *member) failure(problem Problem, used identity) error {
+	failure := &Error{Kind: problem.kind(), Problem: problem}
+	switch {
+	case !problem.is("unauthenticated", "forbidden"):
+	case problem.is("unauthenticated") && used.tls != nil && used.tls != m.source.tls(connectTimeout):
+		m.pool.CloseIdle()
+		failure.cause = errRenewed
+	case used.token != m.source.token.Read(connectTimeout):
+		failure.cause = errRenewed
+	}
+	return failure
 }

@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"sync/atomic"
+	"time"
 
 	"tenure/internal/clock"
 )
@@ -130,4 +132,159 @@ func (l *Lease) awaitWork() bool {
 	case <-l.claimant.client.open.Done():
 	}
 	return s.running.Err() != nil
+}
+
+// This section lets a scheduled job, or a call with WithEvery, outlast the start of a
+// planned stop.
+
+// finisherKey finds out whether a context is derived from that of such a work.
+type finisherKey struct{ client *Client }
+
+// allowFinish returns a context that ends this long after parent. Close waits for that, or for the
+// call of end.
+func (c *Client) allowFinish(parent context.Context, delay time.Duration) (_ context.Context, end func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if delay == 0 || c.working.Err() != nil {
+		return parent, func() {}
+	}
+	running, cancel := context.WithCancelCause(context.WithoutCancel(parent))
+	c.finishers.Add(1)
+	context.AfterFunc(running, c.finishers.Done)
+	stop := context.AfterFunc(parent, func() {
+		cause := context.Cause(parent)
+		if !isPlanned(cause) {
+			cancel(cause)
+		}
+		select {
+		case <-time.After(delay):
+			cancel(cause)
+		case <-running.Done():
+		}
+	})
+	return context.WithValue(running, finisherKey{c}, true), func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// isPlanned is false if the cause of a stop puts a lease at risk, such as one that encloses the call.
+func isPlanned(cause error) bool {
+	isLoss := errors.Is(cause, ErrLost) && !errors.Is(cause, ErrClosed)
+	return !isLoss && !errors.Is(cause, ErrRevoked) && !errors.Is(cause, ErrOtherCluster)
+}
+
+// workingFor returns the context with which Close cancels this caller's work. It could not finish
+// if Close cancelled its nested calls of Do or OnceFor.
+func (c *Client) workingFor(caller context.Context) context.Context {
+	if caller.Value(finisherKey{c}) != nil {
+		return c.finishing
+	}
+	return c.working
+}
+
+// This section keeps the grant of a work that outlasts Close. Belief has ended, but the program may
+// still wait for the work, and a successor would overlap it.
+
+// beginOverrun extends the grant in the background until the work ends, and then releases it. The
+// caller must be a task.
+func (l *Lease) beginOverrun() {
+	client := l.claimant.client
+	if !errors.Is(l.Err(), ErrClosed) {
+		return // The lease was lost before.
+	}
+	go client.log.Warn("tenure: the work has not stopped; extending its lease until it does", "lease", l.Name())
+	ended := make(chan struct{})
+	l.overrunEnded.Store(&ended)
+	client.overruns.Add(1)
+	client.cluster.leases.Add(1)
+	go func() {
+		defer client.overruns.Done()
+		defer client.cluster.leases.Add(-1)
+		defer close(ended)
+		if l.extendDuringWork() && l.claimant.key == "" { // A job ends with `finish`.
+			// After a failure, the grant expires.
+			_, _ = l.claimant.send(context.Background(), l.claimant.releaseRequest(0))
+		}
+	}()
+}
+
+// extendDuringWork returns true at the end of the work, and false if the grant may have ended.
+func (l *Lease) extendDuringWork() bool {
+	working := l.supervisor.Load().running
+	l.mu.Lock()
+	b := l.belief
+	l.mu.Unlock()
+	for due := b.extendAt; clock.SleepUntil(working, min(due, b.safeUntil)); {
+		if !b.isValid() {
+			return false
+		}
+		a, err := l.claimant.send(working, l.claimant.extendRequest(b.safeUntil, nil))
+		if err == nil {
+			b = newBelief(a.reply, a.sentAt, 0)
+		}
+		due = max(b.extendAt, clock.Now()+min(l.claimant.ttl/8, backoffMin))
+		if problem := problemOf(err); problem.isRefusal() && !problem.is("unauthenticated") {
+			due = clock.Never
+		}
+	}
+	return true
+}
+
+// hasLostGrant reports whether a successor may run. After Close, that needs the end of the overrun.
+func (l *Lease) hasLostGrant() bool {
+	err := l.Err()
+	if errors.Is(err, ErrClosed) {
+		ended := l.overrunEnded.Load()
+		return ended != nil && isClosed(*ended)
+	}
+	return errors.Is(err, ErrLost)
+}
+
+// awaitOverrun waits for the release after an overrun, because the process may be about to end.
+func (l *Lease) awaitOverrun() {
+	if ended := l.overrunEnded.Load(); ended != nil {
+		<-*ended
+	}
+}
+
+// This section keeps a bug in a job, a leader or a shard from ending the process. The cluster hands
+// the work on at once, so the same bug would end one replica after another.
+
+var errGoexit = errors.New("tenure: the work has called runtime.Goexit")
+
+// panicError is the result of a work that has panicked. It does not wrap the value, because a panic
+// with the error of a context must not count as a mere cancellation.
+type panicError struct {
+	value any
+	stack []byte
+}
+
+func (e *panicError) Error() string { return fmt.Sprint("tenure: the work has panicked: ", e.value) }
+
+// contain calls work, and turns a panic or runtime.Goexit into an error. The work needs a goroutine
+// of its own, because nothing can stop a Goexit.
+func contain(ctx context.Context, work Work, lease *Lease) error {
+	err := errGoexit
+	var stack []byte
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		hasReturned := false
+		defer func() {
+			if !hasReturned {
+				stack = debug.Stack()
+			}
+			if value := recover(); value != nil {
+				err = &panicError{value, stack}
+			}
+		}()
+		err = work(ctx, lease)
+		hasReturned = true
+	}()
+	<-ended
+	if stack != nil {
+		lease.logger().Error("tenure: the work has crashed", "error", err, "stack", string(stack))
+	}
+	return err
 }

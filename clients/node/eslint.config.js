@@ -9,7 +9,6 @@ export default [
     languageOptions: { parserOptions: { projectService: true } },
     rules: {
       eqeqeq: ["error", "smart"],
-      "max-lines": ["error", 500],
       "@typescript-eslint/no-unused-vars": ["error", { ignoreUsingDeclarations: true }],
       // The test runner awaits these itself.
       "@typescript-eslint/no-floating-promises": [

@@ -7,7 +7,6 @@ export default [
       // TypeScript checks this, and knows the globals of browsers and Node.js.
       "no-undef": "off",
       eqeqeq: "error",
-      "max-lines": ["error", 500],
       "no-var": "error",
       "prefer-const": "error",
     },

@@ -3,23 +3,24 @@ import { Call, type Success } from "../connections/call.js";
 import { isGone, isLocked, isTransient, problemOf } from "../connections/problems.js";
 import type { Command, Grant, GrantId } from "../connections/wire.js";
 import { UnknownOutcomeError } from "../errors.js";
-import type { Schemas } from "../messages.js";
+import type { LeaseState, Schemas } from "../messages.js";
 import type { Signal } from "../runtime/abort.js";
-import { exactNow, now, sleepUntil } from "../runtime/clock.js";
+import { RATE_MIN, exactNow, now, sleepUntil } from "../runtime/clock.js";
 import { drawInstance } from "../runtime/instance.js";
 import {
   CONFIRMATION_MAX,
   CONFIRMATION_MIN,
   COOLDOWN_RETRY_MAX,
   EARLY_LOOKS,
+  EFFECT_MARGIN,
   SLOW_HEDGE_DELAY_DEFAULT,
   WAIT_SLACK,
   clamp,
+  discountDrift,
 } from "../runtime/limits.js";
 import type { Terms } from "../settings/arguments.js";
 import { type Belief, beliefOf, earlierOf } from "./belief.js";
 import type { Session } from "./session.js";
-import { findPossibleSlots } from "./slots.js";
 
 /** A healthy cluster answers a direct acquire within this many milliseconds. */
 const DIRECT_WITHIN = 2_000;
@@ -313,4 +314,29 @@ function isOneStep(grants: Grant[]): boolean {
 function requireValid(belief: Belief): Belief {
   if (exactNow() < belief.safeUntil) return belief;
   throw new UnknownOutcomeError("the grant ended before it was confirmed: use a longer ttl");
+}
+
+// The background reads of a lock call on a pool.
+
+/**
+ * Reads the slots that a call may have won. Omits those that are older than the call, or that another
+ * call has returned. Otherwise each timeout on a full pool would try to release every slot.
+ */
+async function findPossibleSlots(
+  session: Session,
+  pool: string,
+  call: { holder: string; beganAt: number; terms: Terms },
+  due: number,
+): Promise<GrantId[]> {
+  const filter = { prefix: `${pool}/`, holder: call.holder };
+  const list = async (): Promise<LeaseState[]> =>
+    (await session.list(filter, session.cleanup.signal)).leases;
+  const leases = await (call.terms.poolRead?.after(due, list) ?? list());
+  const ageMax = (exactNow() - call.beganAt) / RATE_MIN + EFFECT_MARGIN;
+  const slots = [];
+  for (const { name, held } of leases) {
+    if (!held || discountDrift(held.held_for_ms ?? 0) > ageMax) continue;
+    if (session.heldSlots.get(name) !== held.token) slots.push({ name, token: held.token });
+  }
+  return slots;
 }

@@ -11,10 +11,8 @@ import type { Signal } from "../runtime/abort.js";
 import { exactNow, now, sleepUntil } from "../runtime/clock.js";
 import { BACKOFF_MIN, PAUSE_EVIDENCE } from "../runtime/limits.js";
 import { Scope } from "../runtime/scope.js";
-import { Overrun } from "./after-close.js";
 import type { Belief } from "./belief.js";
 import type { Claimant, ExtendOptions } from "./claimant.js";
-import { Releaser } from "./releaser.js";
 
 /** How the holder gives up a grant. Without fields, it is a plain release. */
 export interface Handover {
@@ -251,5 +249,89 @@ export class Keeper {
   #warnOnce(message: string): void {
     if (!this.#hasWarned) this.claimant.session.log.warn("TENURE_LEASE_LOST", message);
     this.#hasWarned = true;
+  }
+}
+
+// Keeps the grant of a work that outlasts `close`. Belief has ended, but the process still waits for
+// the work, and a successor would overlap it.
+
+class Overrun {
+  /** Aborts when the work has ended. */
+  readonly #working = new Scope();
+  /** Resolves when the grant is released, or may have ended. */
+  readonly ended: Promise<void>;
+
+  /** Extends the grant until `end` is called. */
+  constructor(
+    private readonly claimant: Claimant,
+    private belief: Belief,
+  ) {
+    this.ended = claimant.session.keepConnections(this.#run());
+  }
+
+  /** Releases the grant, unless it is a run's. It never rejects: after a failure, the grant expires. */
+  end(): Promise<void> {
+    this.#working.abort();
+    return this.ended;
+  }
+
+  async #run(): Promise<void> {
+    const { claimant } = this;
+    if ((await this.#extendDuringWork()) && !claimant.terms.isRun)
+      await claimant.release(this.belief.grant, 0, claimant.session.cluster.open).catch(() => {});
+  }
+
+  /** Returns true at the end of the work, and false if the grant may have ended. */
+  async #extendDuringWork(): Promise<boolean> {
+    const { claimant } = this;
+    let due = this.belief.extendAt;
+    // A work that can never end must not keep the process alive, so each call is short too.
+    while (await sleepUntil(Math.min(due, this.belief.safeUntil), this.#working, { ref: false })) {
+      const { grant, safeUntil } = this.belief;
+      if (now() >= safeUntil) return false;
+      const deadline = Math.min(safeUntil, claimant.session.deadline());
+      let isRefused = false;
+      try {
+        this.belief = await claimant.extend(grant, deadline, this.#working, {});
+      } catch (error) {
+        const refusal = refusalOf(error);
+        if (isGone(refusal)) return false;
+        isRefused = refusal !== undefined && refusal.code !== "unauthenticated";
+      }
+      const retryAt = now() + Math.min(claimant.terms.ttlMs / 8, BACKOFF_MIN);
+      due = isRefused ? Infinity : Math.max(this.belief.extendAt, retryAt);
+    }
+    return true;
+  }
+}
+
+/** Releases one grant. Every repeat keeps the cooldown, unless the cluster has refused it. */
+class Releaser {
+  /** Why the cluster has refused the cooldown. */
+  cooldownError: Error | undefined;
+
+  constructor(
+    private readonly claimant: Claimant,
+    private readonly grant: Grant,
+    private cooldownMs = 0,
+  ) {}
+
+  /** If the cluster refuses the cooldown, releases without it, and sets `cooldownError`. */
+  async release(): Promise<void> {
+    try {
+      await this.claimant.release(this.grant, this.cooldownMs);
+    } catch (error) {
+      const refusal = refusalOf(error);
+      const isFinal = refusal && !isGone(refusal) && refusal.code !== "unauthenticated";
+      if (!isFinal || this.cooldownMs === 0) throw error;
+      // The grant still exists, and would block the lease for its ttl.
+      this.cooldownMs = 0;
+      this.cooldownError = error as Error;
+      this.claimant.session.log.warn(
+        "TENURE_COOLDOWN_REFUSED",
+        `releasing lease "${this.grant.name}" without its cooldown: ${refusal.message}`,
+      );
+      await this.release();
+    }
   }
 }

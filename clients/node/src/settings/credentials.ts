@@ -1,11 +1,12 @@
 // Loads bearer tokens and certificates. An error names the setting, and never its value.
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
+import { readFileSync, realpathSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { type SecureContext, createSecureContext } from "node:tls";
 import type { Log } from "../runtime/log.js";
 import { messageOf } from "../runtime/thrown.js";
 import { type FileCopy, type FileSetting, isRegular, readLater, readNow } from "./files.js";
-import { checkMode } from "./permissions.js";
 import { Refreshed } from "./refreshed.js";
 
 /** One word of visible ASCII, which is safe in a header. Unlike `\s`, this excludes U+FEFF. */
@@ -205,4 +206,43 @@ export function secretText(file: FileCopy): string {
   } catch {
     throw new Error(`the file in ${file.setting} is not UTF-8; save it as UTF-8`);
   }
+}
+
+// Checks that other users have no access to a token or a key.
+
+function checkMode(file: FileCopy): void {
+  const { setting, path, mode } = file;
+  if (!isRegular(file) || process.platform === "win32") return;
+  const fault = `the file in ${setting} (mode 0${(mode & 0o777).toString(8)}): use chmod 600`;
+  if (mode & 0o022) throw new Error(`other users can change ${fault}`);
+  if (mode & 0o004 && isReachable(path)) {
+    throw new Error(`every user can read ${fault}, or 640 with a group`);
+  }
+}
+
+/**
+ * Whether every user can enter the file's folders. A container has no other users, and its secrets
+ * are mounted read-only. So is a sandbox of systemd, which has INVOCATION_ID.
+ */
+function isReachable(file: string): boolean {
+  try {
+    let path = realpathSync(file);
+    if (isReadOnly(path) && !process.env.INVOCATION_ID) return false;
+    while (path !== "/") {
+      path = dirname(path);
+      if (!(statSync(path).mode & 0o001)) return false;
+    }
+    return true;
+  } catch {
+    return false; // The file is being replaced, and the error would quote its path.
+  }
+}
+
+/** `fs.statfs` omits the flags of a mount. */
+function isReadOnly(path: string): boolean {
+  if (process.platform !== "linux") return false;
+  const mounts = readFileSync("/proc/self/mounts", "utf8").matchAll(/^\S+ (\S+) \S+ (r[ow])/gm);
+  const modes = new Map(mounts.map(([, folder, mode]) => [folder, mode]));
+  while (path !== "/" && !modes.has(path)) path = dirname(path);
+  return modes.get(path) === "ro";
 }
