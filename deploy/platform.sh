@@ -89,10 +89,9 @@ install_program() { # program, destination
   chmod 755 "$2"
 }
 
-# Every program contains the font DejaVu Sans, for its charts. A program for Linux also contains
-# mimalloc. A static one contains musl too, parts of which Zig replaces.
+# A program for Linux contains mimalloc. A static one contains musl too, parts of which Zig replaces.
 install_licences() { # program, folder
-  install -D -m 644 -t "$2" "$checkout"/{LICENSE,crates/loadtest/LICENSE-DejaVu}
+  install -D -m 644 -t "$2" "$checkout/LICENSE"
   [[ $(platform_of "$1") != *-linux* ]] || install -m 644 -t "$2" "$checkout"/deploy/licences/LICENSE-mimalloc
   [[ $(platform_of "$1") != *-static ]] || install -m 644 -t "$2" "$checkout"/deploy/licences/LICENSE-{musl,Zig}
 }

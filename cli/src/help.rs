@@ -15,7 +15,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("Operate a cluster", &["status", "problems", "doctor", "members", "ca", "backup", "restore", "recover"]),
     ("Juju", &["juju", "report"]),
     ("Help", &["help", "version", "man", "completions"]),
-    ("Load tools", &["bench", "claimer", "plot", "compare"]),
+    ("Load tools", &["claimer", "plot", "compare"]),
 ];
 
 const EXAMPLE: &str = "Start here:

@@ -6,10 +6,11 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::ExitCode;
 
-pub(crate) use crate::commands::crontab::{Crontab, crontab};
+use supervisor::process_one;
+
 pub(crate) use crate::commands::load::Command as Load;
-pub(crate) use crate::commands::run::{Run, run};
-use crate::{commands, process_one};
+pub(crate) use supervisor::crontab::{Crontab, crontab};
+pub(crate) use supervisor::run::{Run, run};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -19,8 +20,9 @@ pub(crate) const SHARES_BOUND_PORTS: bool = true;
 
 /// Does the work of process 1, or of a helper of `tenure run`, if this process is one.
 pub(crate) fn run_internal(args: &[OsString]) -> Option<ExitCode> {
-    commands::run::run_internal(args)
-        .or_else(|| (std::process::id() == 1).then(|| crate::end(process_one::supervise(args), false)))
+    supervisor::run::run_internal(args).or_else(|| {
+        (std::process::id() == 1).then(|| command::usage::end(process_one::supervise(args), false))
+    })
 }
 
 /// Locks a name with an abstract socket. Like a port, the name is unique in the network namespace.

@@ -4,12 +4,11 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use api::wire::{Lease, List, Stale};
+use command::connect::{ClusterArgs, runtime};
+use command::exit::Failure;
+use command::output::{PipeState, format_millis, say};
 use futures_util::FutureExt;
 use tenure_client::Session;
-
-use crate::connect::{ClusterArgs, runtime};
-use crate::exit::Failure;
-use crate::output::{PipeState, format_millis, say};
 
 /// The largest page that the server allows, to minimise the number of calls.
 const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;

@@ -6,8 +6,7 @@ use std::os::unix::net::UnixDatagram;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-
-use crate::exit::{Exit, Failure};
+use command::exit::{Exit, Failure};
 
 pub(crate) const SHARES_BOUND_PORTS: bool = false;
 
@@ -24,7 +23,6 @@ pub(crate) struct LinuxOnly {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Load {
     Claimer(LinuxOnly),
-    Bench(LinuxOnly),
     Plot(LinuxOnly),
     Compare(LinuxOnly),
 }

@@ -1,11 +1,15 @@
-//! The flags that select names for `list`, `count`, `queue` and `jobs`.
+//! The flags that select names for `list`, `count`, `queue` and `jobs`, and the hint if they select
+//! none.
 
+use std::time::Duration;
+
+use api::wire::{CallerIdentity, NamespacesInUse};
 use clap::Args;
-
-use crate::connect::NamespaceArgs;
-use crate::exit::Failure;
-use crate::parse;
-use crate::usage::is_given;
+use command::connect::NamespaceArgs;
+use command::exit::{Failure, quoted};
+use command::output::say;
+use command::parse;
+use command::usage::is_given;
 
 /// The flags `--prefix` and `--all-namespaces`.
 #[derive(Debug, Args)]
@@ -40,6 +44,37 @@ impl Selection {
     pub(crate) fn row(&self, namespace: &str, cells: Vec<String>) -> Vec<String> {
         self.all_namespaces.then(|| namespace.to_owned()).into_iter().chain(cells).collect()
     }
+}
+
+/// The hint must not delay the command much.
+const TIMEOUT: Duration = Duration::from_secs(1);
+const SHOWN_MAX: usize = 8;
+
+/// Names the namespace on stderr, and the others in use that the caller may see.
+pub(crate) async fn explain_nothing_found(what: &str, cluster: &NamespaceArgs) {
+    let names = tokio::time::timeout(TIMEOUT, visible(cluster)).await.ok().flatten().unwrap_or_default();
+    let mut others: Vec<_> =
+        names.iter().filter(|name| **name != cluster.namespace).map(|name| quoted(name)).collect();
+    if others.len() > SHOWN_MAX {
+        let rest = others.split_off(SHOWN_MAX).len();
+        others.push(format!("and {rest} more"));
+    }
+    let hint = if others.is_empty() {
+        String::new()
+    } else {
+        format!("; --namespace selects another: {}", others.join(", "))
+    };
+    say(format!("found no {what} in namespace {}{hint}", quoted(&cluster.namespace)));
+}
+
+async fn visible(cluster: &NamespaceArgs) -> Option<Vec<String>> {
+    // A caller with one namespace may be denied the usage, and a denial is audited.
+    let caller: CallerIdentity = serde_json::from_slice(&cluster.download("/v1/whoami").await.ok()?).ok()?;
+    if let Some(only) = caller.namespace {
+        return Some(vec![only]);
+    }
+    let usage: NamespacesInUse = serde_json::from_slice(&cluster.download("/v1/usage").await.ok()?).ok()?;
+    Some(usage.namespaces.into_iter().map(|it| it.namespace).collect())
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! `tenure backup` and `tenure restore`, with real processes.
 // promise:fencing promise:restore
 
+use member::setup::join::wall_seconds;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
 
+use member::setup::restore::read_backup;
 use serde_json::Value;
 use support::{Server, binary, columns, program, until};
 use tempfile::TempDir;
@@ -348,7 +350,7 @@ fn restart_keeps_the_schedule_of_backups() {
     node.logged("wrote a backup", 1);
     node.kill();
     let written = files_in(&folder).remove(0);
-    let time = server::wall_seconds() - 3_600;
+    let time = wall_seconds() - 3_600;
     let aged = format!("{}-{time}.backup", written.rsplit_once('-').unwrap().0);
     let aged_settings = aged.replace(".backup", ".toml");
     fs::rename(written.replace(".backup", ".toml"), &aged_settings).unwrap();
@@ -414,7 +416,7 @@ fn keep_deletes_only_older_backups_of_the_same_cluster() {
     }
     node.fails(&["backup", &path(&folder, "a.backup"), "--keep", "1"], 2);
     node.fails(&["backup", "-", "--keep", "1"], 2);
-    let cluster = server::read_backup(path(&folder, "a.backup").as_ref()).unwrap().cluster();
+    let cluster = read_backup(path(&folder, "a.backup").as_ref()).unwrap().cluster();
     let automatic = format!("tenure-{cluster:032x}-1.backup");
     node.done(&["backup", &path(&folder, &automatic)]);
     node.done(&["backup", &path(&folder, "new.backup"), "--keep", "2"]);

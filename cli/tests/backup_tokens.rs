@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use member::setup::join::wall_seconds;
 use support::folder::{Folder, exits, until};
 use support::{Server, done};
 
@@ -22,8 +23,8 @@ fn revocation_is_backed_up_and_displaces_no_scheduled_backup() {
     // A member looks at the folder when it starts, and then only once a minute.
     let change_and_back_up = |line: &str| {
         let output = done(folder.serve_secured("tenure").command(line));
-        let changed_at = server::wall_seconds();
-        until("a new backup would get a new name", || server::wall_seconds() > changed_at);
+        let changed_at = wall_seconds();
+        until("a new backup would get a new name", || wall_seconds() > changed_at);
         let settings = [("TENURE_BACKUP_FOLDER", path.to_str().unwrap())];
         (Server::of_with(&folder.path("tenure"), &settings), output)
     };

@@ -16,7 +16,6 @@ mod contention;
 mod escapes;
 mod etcd_port;
 mod extends;
-mod guard;
 mod help;
 mod jobs;
 mod juju;

@@ -1,11 +1,13 @@
 //! Mutual TLS between three member processes, with folders from `tenure init`.
 // promise:access-control
 
+use member::setup::join::wall_seconds;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use member::setup::existing::ExistingMember;
 use nix::sys::signal::Signal;
 use rcgen::string::Ia5String;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
@@ -181,7 +183,7 @@ fn certificate_is_judged_by_its_lifetime_and_its_expiry_ends_the_readiness() {
         let mut params = CertificateParams::default();
         params.subject_alt_names =
             vec![SanType::URI(format!("tenure://{cluster}/member/1").try_into().unwrap())];
-        params.not_before = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(server::wall_seconds());
+        params.not_before = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(wall_seconds());
         params.not_after = params.not_before + Duration::from_secs(seconds);
         fs::write(folder.join("node/peer.crt"), params.signed_by(&key, &issuer).unwrap().pem()).unwrap();
     };
@@ -226,7 +228,7 @@ fn only_the_issuer_of_the_client_port_ends_the_readiness() {
         fs::write(cluster.folder.path(&format!("0/ca/{port}.crt")), cas.concat()).unwrap();
         let member = cluster.start(0);
         member.logged("ready for clients", 1);
-        let folder = server::ExistingMember::in_folder(&cluster.folder.path("0")).unwrap();
+        let folder = ExistingMember::in_folder(&cluster.folder.path("0")).unwrap();
         until(&format!("the {port} CA of {own_end} gives {status}"), || {
             folder
                 .wait_until_ready(Duration::ZERO)

@@ -35,13 +35,13 @@ fn log_lines_are_counted_however_the_file_was_saved() {
 fn figures_mark_faults_and_omit_missing_data() {
     let folder = Folder::new();
     folder.write("log", LOG);
-    let files = ["plots/claims.svg", "plots/claims.png", "plots/latency.svg", "plots/latency.png"];
+    let files = ["plots/claims.svg", "plots/latency.svg"];
     assert_eq!(folder.json("plot log --name <b> --mark 1m=restart --json"), json!({"files": files}));
     let latency = folder.read("plots/latency.svg");
     for text in ["&lt;b&gt;: leases lost", "calls failed", "restart", "\n10 ms\n", "(s)"] {
         assert!(latency.contains(text), "{text}");
     }
-    assert!(folder.read("plots/claims.png").starts_with("\u{fffd}PNG\r\n"));
+    assert!(folder.run("plot log --out figure.png", 2).contains("SVG"));
 }
 
 #[test]

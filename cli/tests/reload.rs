@@ -19,7 +19,7 @@ fn presented(member: &Server) -> CertificateDer<'static> {
     roots.add(CertificateDer::from_pem_file(member.path("ca/client.crt")).unwrap()).unwrap();
     let own = CertificateDer::from_pem_file(member.path("operator/admin.crt")).unwrap();
     let key = PrivateKeyDer::from_pem_file(member.path("operator/admin.key")).unwrap();
-    let provider = Arc::new(input::certificate::provider());
+    let provider = Arc::new(pki::provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let config = config.with_root_certificates(roots).with_client_auth_cert(vec![own], key).unwrap();
     let mut connection = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();

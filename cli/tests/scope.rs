@@ -75,12 +75,3 @@ fn token_of_another_namespace_is_changed_only_with_its_scope() {
     }
     assert_eq!(namespaces(&member), ["staging"]);
 }
-
-#[cfg(target_os = "linux")]
-#[test]
-fn benchmark_does_not_load_another_namespace() {
-    let node = Server::start();
-    let mut bench = support::tenure(&["bench", "handover", "--endpoints", &node.address]);
-    bench.env("TENURE_NAMESPACE", "staging");
-    assert!(exits(2, bench).contains("TENURE_NAMESPACE"));
-}

@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use member::setup::join::wall_seconds;
 use nix::sys::signal::Signal;
 use support::etcd::base64;
 use support::{Server, init, said, serve, tenure};
@@ -203,7 +204,7 @@ fn encoded_content_in_place_of_a_path_is_never_quoted() {
 #[test]
 fn only_a_long_command_warns_of_a_jwt_that_it_cannot_replace() {
     let fixture = Fixture::new();
-    let claims = base64(&format!(r#"{{"exp":{}}}"#, server::wall_seconds() + 300));
+    let claims = base64(&format!(r#"{{"exp":{}}}"#, wall_seconds() + 300));
     let jwt = format!("eyJh.{}.c2ln", claims.trim_end_matches('='));
     fs::write(&fixture.file, &jwt).unwrap();
     let member = Server::start();

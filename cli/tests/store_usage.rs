@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use member::setup::join::{JoinToken, wall_seconds};
 use support::done;
 use support::folder::{Folder, exits};
 
@@ -13,7 +14,7 @@ fn commands_of_raft_explain_that_they_do_not_apply() {
     let folder = Folder::new();
     done(folder.command(&format!("init --store {URL}")));
     let voters = [(1, "127.0.0.1:1".to_owned())].into_iter().collect();
-    let token = server::JoinToken::new(7, 2, server::wall_seconds() + 3_600, &[], voters).unwrap();
+    let token = JoinToken::new(7, 2, wall_seconds() + 3_600, &[], voters).unwrap();
     for line in [
         "serve --config tenure/tenure.toml --data data --print-config",
         "recover tenure --sole-survivor",

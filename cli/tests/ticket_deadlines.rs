@@ -64,7 +64,7 @@ fn client(member: &Server, (chain, key): (String, String)) -> Arc<ClientConfig> 
     roots.add(CertificateDer::from_pem_file(member.path("ca/client.crt")).unwrap()).unwrap();
     let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).map(Result::unwrap).collect();
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
-    let mut config = ClientConfig::builder_with_provider(input::certificate::provider().into())
+    let mut config = ClientConfig::builder_with_provider(pki::provider().into())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_root_certificates(roots)

@@ -269,7 +269,6 @@ fn inconsistent_tls_flags_are_usage_errors() {
         &["no endpoint uses TLS", "https://a:1"],
     );
     usage(member.operator(&["get", "a"]).env_remove("TENURE_KEY"), &["--cert requires --key"]);
-    usage(&mut tenure(&["bench", "handover", "--endpoints", "https://a:1"]), &["https://a:1", "TENURE_CA"]);
     usage(&mut member.operator(&["get", "a", "--ca", "/none"]), &["--ca", "No such file"]);
 }
 

@@ -7,8 +7,8 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
 
-use input::certificate::{provider, provider_with_p384};
 use input::pem;
+use pki::{provider, provider_with_p384};
 use rcgen::{
     CertificateParams, Issuer, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, SignatureAlgorithm,
 };

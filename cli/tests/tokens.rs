@@ -194,7 +194,7 @@ fn command_has_the_credential_of_its_run() {
 
 /// Issues a client certificate for this URI.
 fn certify(member: &Server, uri: &str) {
-    certify_until(member, uri, server::wall_seconds() + 3_600);
+    certify_until(member, uri, member::setup::join::wall_seconds() + 3_600);
 }
 
 /// Issues a client certificate that expires at the Unix time `until`.
@@ -259,7 +259,7 @@ mod slow {
         let member = Server::secured();
         done(member.operator(&["claim", "mysql", "--holder", "me", "--ttl", "1h", "--patience", "20s"]));
         // Long enough to open the session and send the acquire, which the audit log records.
-        let until = server::wall_seconds() + 8;
+        let until = member::setup::join::wall_seconds() + 8;
         certify_until(&member, &format!("tenure://{}/unit/default/mysql/0", cluster_of(&member)), until);
         let mut acquire = member.command(&["acquire", "mysql", "--holder", "mysql/0"]);
         acquire.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
@@ -274,7 +274,7 @@ mod slow {
         });
         acquires.kill().unwrap();
         acquires.wait().unwrap();
-        assert!(server::wall_seconds() > until, "the session was closed too early");
+        assert!(member::setup::join::wall_seconds() > until, "the session was closed too early");
     }
 
     #[test]
@@ -286,8 +286,5 @@ mod slow {
             let args = [&holders[..], &["--token-file", &file, "--processes", processes]].concat();
             done(member.command(&args));
         }
-        let endpoint = member.endpoint();
-        let bench = ["bench", "handover", "--runs", "3", "--endpoints", &endpoint, "--token-file", &file];
-        done(member.command(&bench));
     }
 }

@@ -45,7 +45,7 @@ def test_bugs_name_real_tests_and_all_tests_of_rules() -> None:
     assert named - others == {test.name for test in rules.TESTS}
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @needs_preload
 @overlap(rules.RUNNING_MAX)
 @pytest.mark.parametrize(("bug", "test"), RULE_CASES)
@@ -56,7 +56,7 @@ async def test_rule_catches(bug: Bug, test: rules.Test) -> None:
                 await test.perform(rig)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @needs_preload
 @overlap()
 @pytest.mark.parametrize(("bug", "test"), ROW_CASES)
@@ -72,7 +72,7 @@ async def test_row_catches(bug: Bug, test: rows.Test, servers: Servers) -> None:
                 await test.perform(trial, rules.TIME_LIMIT_SECONDS)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @needs_preload
 @overlap(scenarios.RUNNING_MAX)
 @pytest.mark.parametrize(("bug", "test"), SCHEDULE_CASES)

@@ -95,7 +95,7 @@ def test_holder_continues_in_either_spelling(stack: contextlib.ExitStack) -> Non
 
 
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(it, marks=pytest.mark.slow) for it in range(1, 10))]
+    "seed", [0, *(pytest.param(it, marks=pytest.mark.search) for it in range(1, 10))]
 )
 def test_migration_survives_kills(stack: contextlib.ExitStack, seed: int) -> None:
     """The first kill follows the new version at once. Later ones hit random members, ever later."""

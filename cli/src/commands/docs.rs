@@ -2,9 +2,8 @@
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
-
-use crate::exit::{Exit, Failure};
-use crate::output::write_out;
+use command::exit::{Exit, Failure};
+use command::output::write_out;
 
 /// Print a shell completion script.
 #[derive(Debug, Args)]
@@ -34,7 +33,7 @@ pub(crate) fn man(args: &Man) -> Result<Exit, Failure> {
         Some(command) => {
             let found = tenure.find_subcommand(command).cloned();
             found.ok_or_else(|| {
-                let command = crate::exit::quoted(command);
+                let command = command::exit::quoted(command);
                 Failure::usage(format!("unknown command {command}; `tenure --help` lists the commands"))
             })?
         }

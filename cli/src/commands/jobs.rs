@@ -1,8 +1,7 @@
 //! `tenure jobs`: shows, checks, starts, pauses and forgets scheduled jobs.
 
-mod check;
 mod control;
-mod records;
+pub(crate) mod schedule;
 mod view;
 
 use std::time::Duration;
@@ -10,17 +9,18 @@ use std::time::Duration;
 use api::calls::{Call, JobRecordPage, JobRecordView, Reply};
 use api::wire::{ForgetJob, JobOutput, JobView, ListJobs};
 use clap::{ArgGroup, Args};
+use command::connect::{NamespaceArgs, runtime};
+use command::exit::{Exit, Failure, quoted};
+use command::output::{Format, JsonFlag, ago, json_line, print, print_done, say, utc, write_out};
+use command::parse;
 use futures_util::future::try_join_all;
+use input::duration::GoDuration;
 use serde_json::json;
 use tenure_client::Session;
 
-use crate::connect::{NamespaceArgs, runtime};
-use crate::exit::{Exit, Failure, quoted};
-use crate::output::{Format, JsonFlag, json_line, print, print_done, say, write_out};
-use crate::parse;
 use crate::selection::Selection;
-use records::Records;
-use view::View;
+use control::Records;
+use view::{View, ended_at_ms};
 
 /// Says which runs are reported, for a user who finds none.
 const ORIGIN: &str = "to have a run reported, use --cron or --once-for";
@@ -125,7 +125,7 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
             page = records.read(ListJobs { attempts: None, ..call }).await?;
         }
         if page.jobs.is_empty() && is_one_namespace && !args.forget && args.max_age.is_none() {
-            crate::nothing_found::explain("matching jobs", &args.cluster).await;
+            crate::selection::explain_nothing_found("matching jobs", &args.cluster).await;
         }
         match &args.name {
             None if args.forget => forget_all(args, &session, &page.jobs).await,
@@ -185,7 +185,7 @@ fn show_job(args: &Jobs, name: &str, page: &JobRecordPage) -> Result<(), Failure
     };
     let view = View { format: args.json.format(), now_ms: page.now_ms };
     if let Some(max_age) = args.max_age {
-        check::has_recent_success(job, page.now_ms, max_age).map_err(|finding| {
+        has_recent_success(job, page.now_ms, max_age).map_err(|finding| {
             Failure::new(Exit::Refused, "overdue", format!("{} {finding}", subject(args, name)))
         })?;
         return show_jobs(args, page);
@@ -234,4 +234,46 @@ async fn delete(args: &Jobs, session: &Session, job: &JobView) -> Result<Reply, 
 
 fn subject(args: &Jobs, name: &str) -> String {
     format!("job {} in namespace {}", quoted(name), quoted(&args.cluster.namespace))
+}
+
+/// Checks that the job's last success has ended within `max_age` of `now_ms`.
+///
+/// # Errors
+/// The finding, as the rest of a sentence whose subject is the job.
+fn has_recent_success(job: &JobView, now_ms: u64, max_age: Duration) -> Result<(), String> {
+    let limit = GoDuration::from(max_age);
+    let finding = match job.last_success.as_ref().map(ended_at_ms) {
+        Some(end) if Duration::from_millis(end.abs_diff(now_ms)) <= max_age => return Ok(()),
+        // Such a report would otherwise pass the check long after the job has stopped.
+        Some(end) if end > now_ms => {
+            return Err(format!(
+                "reports a success at {}, more than {limit} in the future; correct the clock of its \
+                 machine, or of the member",
+                utc(end)
+            ));
+        }
+        Some(end) => format!("last succeeded {}, which exceeds --max-age {limit}", ago(end, now_ms)),
+        None => "has never succeeded".to_owned(),
+    };
+    let last = job.attempts.first().map(|last| {
+        let (occurrence, holder) = (quoted(&last.occurrence), quoted(&last.holder));
+        let started = ago(last.started_at_ms, now_ms);
+        format!("; last attempt: {} ({occurrence}, started {started} by {holder})", last.state)
+    });
+    Err(finding + &last.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use api::wire::JobAttempt;
+
+    use super::*;
+
+    #[test]
+    fn age_counts_from_the_end_in_both_directions() {
+        let success = JobAttempt { started_at_ms: 10_000, ran_ms: Some(5_000), ..JobAttempt::default() };
+        let job = JobView { last_success: Some(success), ..JobView::default() };
+        let passes = |now_ms| has_recent_success(&job, now_ms, Duration::from_secs(2)).is_ok();
+        assert_eq!([12_999, 13_000, 17_000, 17_001].map(passes), [false, true, true, false]);
+    }
 }

@@ -1,5 +1,5 @@
 //! Crash injection: kills a command before each of its file operations in turn.
-//! `crates/server/src/os/failpoints.rs` counts these steps.
+//! `crates/os/src/failpoints.rs` counts these steps.
 
 use std::collections::BTreeSet;
 use std::fs;

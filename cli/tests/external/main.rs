@@ -1,9 +1,8 @@
-//! The tests of the binary that need PostgreSQL, PgBouncer, etcd, Redis, curl, OpenSSL, strace or util-linux.
+//! The tests of the binary that need PostgreSQL, PgBouncer, etcd, curl, OpenSSL, strace or util-linux.
 //! Run them with `cargo test --test external`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
 
-mod bench;
 #[path = "../common/mod.rs"]
 mod common;
 mod load;

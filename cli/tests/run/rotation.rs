@@ -5,6 +5,7 @@ use std::process::Command;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+use member::setup::join::wall_seconds;
 use serde_json::Value;
 use support::{Server, done, until};
 
@@ -105,15 +106,15 @@ fn unusable_token_file_is_reported() {
 fn replicas_outlast_their_certificates() {
     let member = Server::secured();
     let uri = format!("tenure://{}/app/default/job", cluster_of(&member));
-    let issue = || certify_until(&member, &uri, server::wall_seconds() + CERTIFICATE_SECONDS);
+    let issue = || certify_until(&member, &uri, wall_seconds() + CERTIFICATE_SECONDS);
     let replica = |args: &[&str]| {
         let mut command = member.command(args);
         command.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
         command
     };
     let rotate = || {
-        let expiry = server::wall_seconds() + CERTIFICATE_SECONDS;
-        until("the certificate expires", || server::wall_seconds() > expiry);
+        let expiry = wall_seconds() + CERTIFICATE_SECONDS;
+        until("the certificate expires", || wall_seconds() > expiry);
     };
     issue();
     std::thread::scope(|scope| {

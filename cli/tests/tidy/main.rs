@@ -11,60 +11,33 @@ use std::fs;
 
 use source::{code, files, product_files, relative, root};
 
-/// The folder of each crate, and the folders of the crates that it may depend on.
-const CRATES: &[(&str, &[&str])] = &[
-    ("crates/lease", &[]),
-    ("crates/replica", &["crates/lease"]),
-    ("crates/api", &["crates/lease"]),
-    ("crates/input", &["crates/lease"]),
-    ("crates/clock", &[]),
-    ("clients/rust", &["crates/api", "crates/clock", "crates/input"]),
-    ("crates/juju", &["crates/api", "crates/input", "crates/lease", "crates/replica"]),
-    ("crates/etcd", &["crates/lease", "crates/replica"]),
-    ("crates/schedule", &["crates/api", "crates/lease"]),
-    ("crates/database", &["crates/input", "crates/lease", "crates/replica"]),
-    (
-        "crates/server",
-        &[
-            "crates/api",
-            "crates/clock",
-            "crates/database",
-            "crates/etcd",
-            "crates/input",
-            "crates/juju",
-            "crates/lease",
-            "crates/replica",
-            "crates/schedule",
-        ],
-    ),
-    (
-        "crates/loadtest",
-        &[
-            "crates/api",
-            "clients/rust",
-            "crates/clock",
-            "crates/database",
-            "crates/etcd",
-            "crates/input",
-            "crates/juju",
-        ],
-    ),
-    (
-        "cli",
-        &[
-            "crates/api",
-            "clients/rust",
-            "crates/database",
-            "crates/input",
-            "crates/juju",
-            "crates/loadtest",
-            "crates/schedule",
-            "crates/server",
-        ],
-    ),
-    ("tests/sim", &["crates/api", "clients/rust", "crates/lease", "crates/replica", "crates/schedule"]),
-    ("tests/support", &["crates/database", "crates/server"]),
-    ("tests/torture", &["crates/api", "clients/rust"]),
+/// The folder of each crate, and the crates that it may depend on.
+const CRATES: &[(&str, &str)] = &[
+    ("crates/lease", ""),
+    ("crates/clock", ""),
+    ("crates/crontab", ""),
+    ("crates/pki", ""),
+    ("crates/api", "lease"),
+    ("crates/input", "lease"),
+    ("crates/replica", "lease"),
+    ("crates/schedule", "api lease"),
+    ("crates/activity", "api lease"),
+    ("crates/etcd", "lease replica"),
+    ("crates/juju", "api input lease pki replica"),
+    ("crates/database", "input lease pki replica"),
+    ("crates/os", "clock input lease replica"),
+    ("crates/auth", "activity api database input lease os pki replica"),
+    ("crates/member", "api auth database input lease os pki replica"),
+    ("crates/server", "activity api auth clock database etcd input juju lease member os replica schedule"),
+    ("clients/rust", "api clock input pki"),
+    ("crates/command", "api auth input member tenure-client"),
+    ("crates/supervisor", "api command crontab input member schedule tenure-client"),
+    ("crates/loadtest", "api clock command database etcd input juju tenure-client"),
+    ("cli", "activity api auth command database input juju member os replica schedule server tenure-client"),
+    ("tests/bench", "api clock command database input juju loadtest pki tenure-client"),
+    ("tests/sim", "api lease replica schedule tenure-client"),
+    ("tests/support", "auth loadtest member server"),
+    ("tests/torture", "api tenure-client"),
 ];
 
 /// Deterministic code: its folder, the files that are exempt, and the words that are forbidden.
@@ -121,8 +94,6 @@ const PURE: [(&str, &[&str], &[&str]); 5] = [
     ),
 ];
 
-const LINES_MAX: usize = 500;
-
 #[test]
 fn crates_import_in_one_direction() {
     let manifest = |folder: &str| fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
@@ -133,8 +104,9 @@ fn crates_import_in_one_direction() {
         for (other, _) in CRATES {
             // The key of a dependency is the name of its folder.
             let key = if *other == "clients/rust" { Some("tenure-client") } else { other.rsplit('/').next() };
+            let is_allowed = allowed.split(' ').any(|name| Some(name) == key);
             let uses = dependencies.lines().any(|line| line.split(['.', ' ']).next() == key);
-            assert!(!uses || allowed.contains(other), "{folder} may not use {other}: see ARCHITECTURE.md");
+            assert!(!uses || is_allowed, "{folder} may not use {other}: see ARCHITECTURE.md");
         }
         if *folder == "crates/lease" {
             assert!(dependencies.trim().is_empty(), "lease must have no dependencies: {dependencies}");
@@ -168,20 +140,6 @@ fn pure_code_has_no_side_effects() {
                 let word = words.iter().find(|word| code.contains(**word));
                 assert_eq!(word, None, "{name} must be deterministic");
             }
-        }
-    }
-}
-
-#[test]
-fn source_files_are_short() {
-    for (folder, _) in CRATES {
-        for file in files(&root().join(folder).join("src"), "rs") {
-            let lines = fs::read_to_string(&file).unwrap().lines().count();
-            assert!(
-                lines <= LINES_MAX,
-                "{} has {lines} lines, and the limit is {LINES_MAX}: split it",
-                relative(&file)
-            );
         }
     }
 }

@@ -9,8 +9,7 @@ use api::wire::{Code, Problem};
 use input::access::{AccessFile, MALFORMED_ENDPOINT, VARIABLE as ACCESS_FILE};
 
 use crate::{
-    Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, TlsSettings, secret_file,
-    warning,
+    Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, TlsSettings, token, warning,
 };
 
 pub(crate) mod checks;
@@ -217,7 +216,7 @@ impl Environment<'_> {
             return Bearer::parse(&text).map(Some).map_err(|error| invalid(CREDENTIAL, error));
         }
         let Some(path) = self.path(TOKEN_FILE)? else { return Ok(None) };
-        let text = secret_file::read(&path).map_err(|reason| invalid(TOKEN_FILE, reason))?;
+        let text = token::read_secret_file(&path).map_err(|reason| invalid(TOKEN_FILE, reason))?;
         let token = Bearer::parse(&text).map_err(|error| invalid(TOKEN_FILE, error))?;
         Ok(Some(token.follow_file_in(TOKEN_FILE, &path)))
     }

@@ -11,7 +11,6 @@ use input::access::AccessFile;
 use input::secret::{is_jwt, jwt_expiry};
 
 use crate::followed_file::{FollowedFile, Format, is_pipe};
-use crate::secret_file;
 use crate::warning::warn_in_library;
 
 /// The prefix of every token that a cluster issues.
@@ -71,7 +70,7 @@ impl Bearer {
     #[doc(hidden)]
     #[must_use]
     pub fn follow_file_in(self, setting: &'static str, path: &Path) -> Bearer {
-        self.follow(setting, path, secret_file::read)
+        self.follow(setting, path, read_secret_file)
     }
 
     /// Like [`Bearer::follow_file`], for the token in an access file.
@@ -171,6 +170,13 @@ impl fmt::Debug for Bearer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Bearer(…)")
     }
+}
+
+/// Reads the text of a file, unless other users have access to it.
+pub(crate) fn read_secret_file(path: &Path) -> Result<String, String> {
+    let bytes = input::file::read_credential(path)?;
+    input::file::check_secret(path)?;
+    input::text::read(&bytes).map(str::to_owned).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -35,16 +35,12 @@ mod decimal;
 mod event;
 mod frame;
 mod inspect;
-mod invitations;
 mod jobs;
-mod juju;
-mod limit_usage;
 mod members;
 mod namespaces;
 mod problem;
 mod problem_list;
 mod read;
-mod recent;
 mod reply;
 mod runs;
 mod schedule;
@@ -52,18 +48,13 @@ mod search;
 mod span;
 mod status;
 mod subscriptions;
-mod timing;
 mod tokens;
-mod upgrade;
 // Shared by the server and the Rust client. Not a stable interface.
 #[doc(hidden)]
 pub mod websocket;
 pub mod wire;
-mod yaml;
 
-pub use juju::*;
 pub use lease as rules;
-pub use yaml::YamlText;
 
 /// The version of the API that this crate speaks: the `/v1` of every path.
 pub const VERSION: u32 = 1;

@@ -1,4 +1,4 @@
-//! The overview of all members, from `GET /v1/status`.
+//! The overview of all members, from `GET /v1/status`, and their recent counters.
 
 use std::collections::BTreeMap;
 
@@ -184,4 +184,136 @@ pub struct LatencyHistogram {
     /// One count for each of `latency_bounds_ms`, and a last one for all longer durations. The counts
     /// are not cumulative.
     pub buckets: Vec<u64>,
+}
+
+/// The use of one shared limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LimitUsage {
+    /// What is limited, such as `leases` or `connections`. Later versions may add names.
+    pub name: String,
+    /// The namespace, if each has this limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// The member, if each has this limit.
+    #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub member: Option<u64>,
+    /// How much is in use. With the reserve for light users, it can exceed `limit`.
+    pub used: u64,
+    /// The limit.
+    pub limit: u64,
+    /// The name prefix or credential name that uses most of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub largest: Option<ApplicationUsage>,
+}
+
+/// The part of a limit that one name prefix or credential name uses.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ApplicationUsage {
+    /// The name prefix. For tokens and for the limits of a member, the credential name.
+    pub application: String,
+    /// How much it uses. A large number of names is estimated from a sample.
+    pub used: u64,
+}
+
+/// The response of `GET /v1/status`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Overview {
+    /// The health and the figures of the members.
+    #[serde(flatten)]
+    pub status: ClusterStatus,
+    /// The timing of each member that reports it, ordered by id.
+    #[serde(default)]
+    pub timing: Vec<MemberTiming>,
+    /// The shared limits, fullest first. For each name, the list has the fullest namespace or member,
+    /// and others that are nearly full, up to five in all.
+    #[serde(default)]
+    pub limits: Vec<LimitUsage>,
+    /// By member id, the hexadecimal key identifiers of the CAs that issued the member's certificates.
+    #[serde(default)]
+    pub issuers: BTreeMap<String, Vec<String>>,
+    /// By member id, the client URLs of the reachable members with managed certificates.
+    #[serde(default)]
+    pub endpoints: BTreeMap<String, String>,
+    /// The age of the newest backup in any member's `backup.folder`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup_age_ms: Option<u64>,
+    /// The first 100 problems, as in `/v1/problems`. They do not count towards `health`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problems: Option<crate::problem_list::ProblemList>,
+}
+
+/// One member's measurements, and its timeouts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct MemberTiming {
+    /// The member's id.
+    #[serde(with = "decimal")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub member: u64,
+    /// Its round trips to the other members, ordered by id.
+    pub round_trips: Vec<RoundTrip>,
+    /// Its round trip to the database. Absent with Raft.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database_round_trip_ms: Option<u64>,
+    /// The duration of its last sync, or of the last commit in the database. At most 10 s. A PostgreSQL
+    /// follower estimates it.
+    pub write_ms: u64,
+    /// The least silence of the leader after which it starts an election.
+    pub election_timeout_ms: u64,
+    /// How long a write may wait before it reports its store as stalled.
+    pub stall_timeout_ms: u64,
+}
+
+/// The round trip to another member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RoundTrip {
+    /// The other member's id.
+    #[serde(with = "decimal")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub member: u64,
+    /// The faster of the last two round trips, rounded up.
+    pub round_trip_ms: u64,
+}
+
+/// The counters of the last five minutes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RecentStatus {
+    /// The members that responded, ordered by id.
+    pub members: Vec<MemberSamples>,
+}
+
+/// The recent counters of one member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct MemberSamples {
+    /// Its id.
+    #[serde(with = "decimal")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub id: u64,
+    /// One sample for every five seconds, oldest first.
+    pub samples: Vec<CounterSample>,
+}
+
+/// A member's counters at one instant. They count from its start, as in its report.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct CounterSample {
+    /// How long ago the sample was taken.
+    pub ago_ms: u64,
+    /// The member's uptime then.
+    pub uptime_ms: u64,
+    /// The grants that it made as leader.
+    pub grants: u64,
+    /// The grants that ended while it led, by reason.
+    pub ends: BTreeMap<String, u64>,
+    /// Its error responses, by code. Codes without any are left out.
+    pub rejections: BTreeMap<String, u64>,
+    /// The histograms `extend`, `commit` and `disk_sync`.
+    pub latency: BTreeMap<String, LatencyHistogram>,
 }

@@ -3,14 +3,12 @@
 //!
 //! ```text
 //! SHELL=/bin/bash                       a variable, for all later lines       variable
-//! # tenure: cron/dump --attempts 4      the name and options of the next job  comments, names
-//! 0 3 * * * [USER] dump | gzip%input    a job                                 command
+//! # tenure: cron/dump --attempts 4      the name and options of the next job  names
+//! 0 3 * * * [USER] dump | gzip%input    a job
 //! ```
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
-mod command;
-mod comments;
 mod names;
 #[cfg(test)]
 mod tests;
@@ -18,8 +16,9 @@ mod variable;
 
 use std::rc::Rc;
 
-pub use names::with_names;
 use variable::Assignments;
+
+pub use names::with_names;
 pub use variable::Variables;
 
 /// What separates the fields of a line.
@@ -69,7 +68,7 @@ pub fn parse(text: &str, has_users: bool) -> Vec<Result<Job, Fault>> {
         let text = whole.lines().next().unwrap_or_default().trim_start_matches(BLANKS);
         let mut comment = next_comment.take();
         next_comment =
-            comments::words_of_comment(text).or_else(|| comment.take_if(|_| comments::passes_name_on(text)));
+            names::words_of_comment(text).or_else(|| comment.take_if(|_| names::passes_name_on(text)));
         let mut refuse = |message| results.push(Err(Fault { line, message }));
         // A comment may hide all lines of a file that ends them with carriage returns.
         if text.contains(['\r', '\0']) {
@@ -99,7 +98,7 @@ pub fn parse(text: &str, has_users: bool) -> Vec<Result<Job, Fault>> {
         } else {
             match split_job(text, has_users) {
                 Ok((schedule, user, rest)) => {
-                    let (command, input) = command::split(rest);
+                    let (command, input) = split_command(rest);
                     let has_percent = input.is_some();
                     let input = input.unwrap_or_default();
                     let variables = Variables::default();
@@ -201,4 +200,32 @@ fn is_time_field(word: &str) -> bool {
     }
     rest.starts_with(|first: char| first.is_ascii_digit() || matches!(first, '*' | '?'))
         && rest.chars().all(|it| it.is_ascii_digit() || "*?/,-#l".contains(it))
+}
+
+/// The command, and its input if it has a `%`.
+pub(crate) fn split_command(text: &str) -> (String, Option<String>) {
+    let mut command = String::new();
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '%' => return (command, Some(input(characters.as_str()))),
+            // Debian's cron also halves a pair of backslashes.
+            '\\' => match characters.next() {
+                Some(escaped @ ('%' | '\\')) => command.push(escaped),
+                next => command.extend([character].into_iter().chain(next)),
+            },
+            _ => command.push(character),
+        }
+    }
+    (command, None)
+}
+
+/// Each `%` ends a line, unless a backslash precedes it. The last line is ended too.
+fn input(text: &str) -> String {
+    let parts: Vec<_> = text.split("\\%").map(|part| part.replace('%', "\n")).collect();
+    let mut input = parts.join("%");
+    if input.trim_end_matches('\\').ends_with(|last| last != '\n') {
+        input.push('\n');
+    }
+    input
 }

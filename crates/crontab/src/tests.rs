@@ -31,7 +31,7 @@ fn percent_sign_begins_the_input() {
         (r"echo \\%a%", r"echo \", Some("a\n")),
         ("cat%", "cat", Some("")),
     ] {
-        assert_eq!(command::split(text), (command.to_owned(), input.map(str::to_owned)), "{text}");
+        assert_eq!(split_command(text), (command.to_owned(), input.map(str::to_owned)), "{text}");
     }
 }
 

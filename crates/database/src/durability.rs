@@ -6,7 +6,6 @@
 use crate::connect::{connect, within};
 use crate::connection::Connection;
 use crate::error::{Error, ErrorKind};
-use crate::probe;
 use crate::setup::SETUP_TIME_MAX;
 use crate::url::Url;
 
@@ -39,13 +38,40 @@ async fn faults(connection: &Connection, url: &Url) -> Result<Vec<String>, Error
             faults.push(format!("it has {name} = off, so set {name} = on"));
         }
     }
-    for (probe, functions) in [
-        (probe::TIMELINE, "pg_walfile_name(pg_current_wal_lsn())"),
-        (probe::SYSTEM_IDENTIFIER, "pg_control_system()"),
-    ] {
-        if let Some(error) = probe::lasting_error(connection, probe).await? {
+    for (probe, functions) in
+        [(TIMELINE, "pg_walfile_name(pg_current_wal_lsn())"), (SYSTEM_IDENTIFIER, "pg_control_system()")]
+    {
+        if let Some(error) = lasting_error(connection, probe).await? {
             faults.push(format!("{functions} fails ({}), so let the role call it", error.description()));
         }
     }
     Ok(faults)
+}
+
+// Finds out whether the functions that identify a server work.
+//
+// A managed service may forbid them, or permit them and raise an error, as Aurora does. Only a
+// call shows both.
+
+pub(crate) const SYSTEM_IDENTIFIER: &str = "SELECT system_identifier FROM pg_control_system()";
+
+/// On a standby, these functions always fail.
+pub(crate) const TIMELINE: &str =
+    "SELECT pg_walfile_name(pg_current_wal_lsn()) WHERE NOT pg_is_in_recovery()";
+
+/// Runs `sql`, and returns its error if every later call would fail too. Other errors fail the
+/// probe, because a timeout must not turn off the detection of failovers.
+pub(crate) async fn lasting_error(connection: &Connection, sql: &str) -> Result<Option<Error>, Error> {
+    match connection.query_typed(sql, &[]).await.map_err(Error::from) {
+        Ok(_) => Ok(None),
+        Err(error) if is_lasting(&error) => Ok(Some(error)),
+        Err(error) => Err(error),
+    }
+}
+
+/// Whether the error may come from a function that is forbidden, missing or not supported.
+pub(crate) fn is_lasting(error: &Error) -> bool {
+    matches!(error.kind(), ErrorKind::Statement | ErrorKind::Permission)
+        && error.rollback_code().is_some()
+        && !error.is_transient()
 }

@@ -13,29 +13,24 @@
 //! | [`Postgres`] | the statements of the log, for the engine in [`replica::postgres`] |
 //! | [`Projection`] | keeps the table `leaseholders` up to date, in both stores |
 //! | [`Logins`] | the tokens of operators who have the store's URL |
-//! | [`temporary`] | local servers for benchmarks and tests |
 //!
 //! No statement is prepared or depends on session state, so a pooler in transaction mode works.
 
 mod about;
-mod backend_key;
 mod connect;
 mod connection;
 mod durability;
 mod error;
 mod inspect;
-mod key_value;
 mod keys;
 mod logins;
 mod parameters;
-mod probe;
 mod projection;
 pub mod schema;
 mod session;
 mod setup;
 mod sidecars;
 mod store;
-pub mod temporary;
 mod url;
 
 pub use connect::{connect, connect_with};

@@ -14,7 +14,6 @@ use std::str::FromStr;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::key_value;
 use crate::parameters::{InvalidUrl, Parameters, is_secret, process_environment};
 
 /// The schema of a URL without `?schema=`.
@@ -42,7 +41,7 @@ impl Url {
         if let Some(rest) = SCHEMES.iter().find_map(|scheme| text.trim().strip_prefix(scheme)) {
             parse_url(rest, &mut parameters)?;
         } else if text.split_once('=').is_some_and(|(name, _)| !name.contains(':')) {
-            set_all(key_value::pairs(text)?, &mut parameters, InvalidUrl::KeyValueSyntax)?;
+            set_all(key_value_pairs(text)?, &mut parameters, InvalidUrl::KeyValueSyntax)?;
         } else {
             return Err(InvalidUrl::Scheme);
         }
@@ -82,13 +81,6 @@ impl Url {
         let mut url = self.clone();
         url.parameters.set("schema", schema)?;
         Ok(url)
-    }
-
-    /// The same URL with a password file in the format of `~/.pgpass`.
-    pub fn with_password_file(&self, path: &Path) -> Url {
-        let mut url = self.clone();
-        url.parameters.set_path("passfile", path);
-        url
     }
 
     /// The same URL with its relative file names resolved against `folder`.
@@ -244,4 +236,47 @@ impl fmt::Debug for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Url({self})")
     }
+}
+
+// libpq's other syntax: `host=db user=tenure password='two words'`.
+//
+// White space separates the pairs, and may surround `=`. A value may have single quotes, and a
+// backslash escapes the next character.
+
+/// The names and values, in their order.
+pub(crate) fn key_value_pairs(text: &str) -> Result<Vec<(String, String)>, InvalidUrl> {
+    let mut pairs = Vec::new();
+    let mut rest = text.trim_ascii_start();
+    while !rest.is_empty() {
+        let (name, after) = rest.split_once('=').ok_or(InvalidUrl::KeyValueSyntax)?;
+        let name = name.trim_ascii_end();
+        let (value, after) = split_value(after.trim_ascii_start()).ok_or(InvalidUrl::KeyValueSyntax)?;
+        // Messages show names and values, so neither may swallow a password. In `user= password=x`,
+        // the user would be `password=x`.
+        let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        if !is_name || (!is_secret(name) && value.to_ascii_lowercase().contains("password=")) {
+            return Err(InvalidUrl::KeyValueSyntax);
+        }
+        pairs.push((name.to_owned(), value));
+        rest = after.trim_ascii_start();
+    }
+    Ok(pairs)
+}
+
+/// The first value and the text after it, or `None` if its closing quote is missing.
+fn split_value(text: &str) -> Option<(String, &str)> {
+    let quoted = text.strip_prefix('\'');
+    let mut characters = quoted.unwrap_or(text).chars();
+    let mut value = String::new();
+    loop {
+        match characters.next() {
+            None if quoted.is_some() => return None,
+            None => break,
+            Some('\'') if quoted.is_some() => break,
+            Some(space) if quoted.is_none() && space.is_ascii_whitespace() => break,
+            Some('\\') => value.extend(characters.next()),
+            Some(other) => value.push(other),
+        }
+    }
+    Some((value, characters.as_str()))
 }

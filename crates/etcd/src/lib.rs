@@ -13,7 +13,6 @@
 //! | `method`, `router` | the paths, and the function that serves each |
 //! | `call` | one caller's access to the member: deadline, repeated attempts, headers |
 //! | `budget` | bounds the memory of large responses, and encodes them on other threads |
-//! | `scans` | keeps the ranges in writes from delaying extends |
 //! | `kv`, `leases`, `watch`, `locks`, `cluster` | etcd's services |
 //! | `probes` | the health checks, over HTTP and gRPC |
 //! | `error` | etcd's codes and texts |
@@ -37,7 +36,6 @@ mod method;
 pub mod parsers;
 mod probes;
 mod router;
-mod scans;
 mod service;
 mod transport;
 mod watch;

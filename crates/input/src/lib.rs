@@ -6,7 +6,7 @@
 //! | [`mod@file`] | reads small files, and checks the permissions of secret ones |
 //! | [`access`] | parses and writes a client's access file |
 //! | [`pem`] | parses certificates and private keys |
-//! | [`certificate`] | names the TLS algorithms, and reads the expiry of certificates |
+//! | [`spelling`] | normalizes the Unicode of names |
 //! | [`secret`] | redacts tokens and private keys in messages |
 //! | [`json`] | escapes invisible characters in JSON output |
 //! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
@@ -19,7 +19,6 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "tests may panic"))]
 
 pub mod access;
-pub mod certificate;
 pub mod duration;
 pub mod file;
 pub mod json;
@@ -27,5 +26,6 @@ pub mod message;
 pub mod pem;
 pub mod secret;
 pub mod size;
+pub mod spelling;
 pub mod text;
 pub mod variables;

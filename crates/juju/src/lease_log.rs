@@ -15,9 +15,10 @@
 
 use std::fmt::{self, Write as _};
 
-use api::JujuNamespace;
 use lease::{EscapedText, Event, EventKind, Key};
 use time::OffsetDateTime;
+
+use crate::JujuNamespace;
 
 /// Whether the event is logged.
 pub fn has_line(event: &Event) -> bool {

@@ -3,7 +3,7 @@
 //! In Juju, a *controller* manages *models*. A model contains *applications*, and an application
 //! runs as *units* on *machines*. An *agent* is the process that acts for one of these. One unit of
 //! each application holds its *leadership* lease. One controller agent for each model holds its
-//! *singular* lease. [`api::JujuNamespace`] maps both to Tenure's namespaces.
+//! *singular* lease. [`JujuNamespace`] maps both to Tenure's namespaces.
 //!
 //! | module | purpose | used by |
 //! |---|---|---|
@@ -20,5 +20,9 @@
 pub mod agent;
 pub mod apiserver;
 pub mod introspection;
+mod keys;
 pub mod lease_log;
 pub mod snapshot;
+mod yaml_text;
+
+pub use keys::{JUJU_INSTANCE, JujuNamespace, is_model_uuid, juju_uuid};

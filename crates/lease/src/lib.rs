@@ -30,7 +30,7 @@
 //! | `name_prefix`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
 //! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `attempt`, `jobs`, `job_grants`, [`job_records`], `problems` | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
-//! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
+//! | `slab`, `span`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool` | reads |
 //! | `codec`, `snapshot` | binary formats |
 //! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
@@ -44,7 +44,6 @@ mod claim_all;
 mod codec;
 mod command;
 mod deadline;
-mod ended_claims;
 mod endings;
 mod error;
 mod event;
@@ -68,7 +67,6 @@ mod outcome;
 mod overtaken;
 mod pause;
 mod pool;
-mod pool_index;
 mod problems;
 mod reclaim;
 mod record;

@@ -3,16 +3,17 @@
 //! A namespace exists while it has a record or non-default settings. Its id is internal: no outcome
 //! or snapshot depends on it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::ended_claims::EndedClaims;
 use crate::error::broken;
 use crate::history::{History, Item};
 use crate::names::Names;
-use crate::pool_index::Pools;
+use crate::pool::Pools;
 use crate::record::{Lease, NamespaceId, Slot};
-use crate::{End, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings, Ttl};
+use crate::{
+    End, Holder, Instance, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings, Seq, Token, Ttl,
+};
 
 #[derive(Debug)]
 pub(crate) struct NamespaceState {
@@ -148,5 +149,36 @@ impl Namespaces {
         use std::ops::Bound::{Included, Unbounded};
         let start = first.map_or(Unbounded, Included);
         self.by_name.range::<Namespace, _>((start, Unbounded)).map(|(_, id)| self.get(*id))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct EndedClaims(BTreeSet<Entry>);
+
+/// The token keeps two ends with the same seq apart.
+type Entry = (Slot, Instance, Holder, Seq, Token);
+
+fn entry(slot: Slot, end: &End) -> Entry {
+    (slot, end.instance, end.holder.clone(), end.seq, end.token)
+}
+
+impl EndedClaims {
+    pub(crate) fn insert(&mut self, slot: Slot, end: &End) {
+        self.0.insert(entry(slot, end));
+    }
+
+    pub(crate) fn remove(&mut self, slot: Slot, end: &End) {
+        self.0.remove(&entry(slot, end));
+    }
+
+    /// Whether the index has exactly these ends.
+    pub(crate) fn matches<'a>(&self, ends: impl Iterator<Item = (Slot, &'a End)>) -> bool {
+        ends.map(|(slot, end)| entry(slot, end)).collect::<BTreeSet<_>>() == self.0
+    }
+
+    pub(crate) fn highest_seq(&self, slot: Slot, holder: &Holder, instance: Instance) -> Option<Seq> {
+        let last = (slot, instance, holder.clone(), Seq(u64::MAX), Token::from_u64(u64::MAX));
+        let found = self.0.range(..=last).next_back()?;
+        (found.0 == slot && found.1 == instance && found.2 == *holder).then_some(found.3)
     }
 }

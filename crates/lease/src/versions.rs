@@ -55,6 +55,8 @@ pub const FIRST_TOKEN_SINCE: u32 = 14;
 pub const RUNS_SINCE: u32 = 14;
 /// The first `cluster_version` that stores [problems](crate::Problems).
 pub const PROBLEMS_SINCE: u32 = 14;
+/// The first `cluster_version` whose members all know the message that hands over a queue.
+pub const HANDOVER_MESSAGE_SINCE: u32 = 14;
 /// The first `cluster_version` with [`EndReason::ReleasedAfterRevoke`](crate::EndReason).
 pub const RELEASE_AFTER_REVOKE_SINCE: u32 = 14;
 /// The oldest `cluster_version` at which this program serves clients. It migrates older data first.

@@ -4,7 +4,7 @@
 use crate::history::Nanos;
 
 /// Reads the clock.
-pub(crate) fn now() -> Nanos {
+pub fn now() -> Nanos {
     // Linux has had this clock since 2.6.39.
     Nanos(::clock::boottime().unwrap_or(0))
 }

@@ -11,12 +11,13 @@ use crate::{RunError, broken};
 
 /// Endpoints and credentials, for this process and its children.
 #[derive(Clone)]
-pub(crate) struct Connector {
-    pub(crate) endpoints: Vec<Endpoint>,
+pub struct Connector {
+    /// The servers' client ports.
+    pub endpoints: Vec<Endpoint>,
     /// TLS file paths for child processes.
-    pub(crate) trust: Option<Trust>,
+    pub trust: Option<Trust>,
     /// The bearer token for child processes.
-    pub(crate) token: Option<Credential>,
+    pub token: Option<Credential>,
     tls: Option<Tls>,
     bearer: Option<Bearer>,
     /// All sessions share one clock, because each clock has a fixed cost.
@@ -28,7 +29,7 @@ impl Connector {
     ///
     /// # Errors
     /// A file or the token is unusable.
-    pub(crate) fn new(
+    pub fn new(
         endpoints: Vec<Endpoint>,
         trust: Option<Trust>,
         token: Option<Credential>,
@@ -54,12 +55,7 @@ impl Connector {
     ///
     /// # Errors
     /// The member is unreachable, or refuses the request.
-    pub(crate) async fn page(
-        &self,
-        member: &Endpoint,
-        path: &str,
-        timeout: Duration,
-    ) -> Result<String, RunError> {
+    pub async fn page(&self, member: &Endpoint, path: &str, timeout: Duration) -> Result<String, RunError> {
         let tls = self.new_client_tls();
         let request = tenure_client::fetch(
             std::slice::from_ref(member),
@@ -76,7 +72,7 @@ impl Connector {
 
     /// Options for session `number`. Consecutive sessions prefer different members, which spreads
     /// the load.
-    pub(crate) fn options(&self, number: usize, deadline: Duration) -> Options {
+    pub fn options(&self, number: usize, deadline: Duration) -> Options {
         let mut endpoints = self.endpoints.clone();
         let nearest = number % endpoints.len().max(1);
         endpoints.rotate_left(nearest);
@@ -92,7 +88,7 @@ impl Connector {
 
     /// Like [`Connector::options`], but a connection may take as long as a call. A benchmark opens
     /// hundreds at once, and the last handshake waits for all others.
-    pub(crate) fn options_with_deadline(&self, number: usize, deadline: Duration) -> Options {
+    pub fn options_with_deadline(&self, number: usize, deadline: Duration) -> Options {
         let options = self.options(number, deadline);
         Options { connect_timeout: options.connect_timeout.max(deadline), ..options }
     }
@@ -101,7 +97,7 @@ impl Connector {
     ///
     /// # Errors
     /// No member can be reached.
-    pub(crate) async fn session(&self, number: usize, deadline: Duration) -> Result<Session, RunError> {
+    pub async fn session(&self, number: usize, deadline: Duration) -> Result<Session, RunError> {
         Session::connect(self.options_with_deadline(number, deadline)).await.map_err(broken)
     }
 }

@@ -57,7 +57,7 @@ impl Protocol {
 pub(crate) struct EmbeddedServer {
     child: Child,
     /// Where it listens.
-    pub(crate) endpoint: String,
+    pub endpoint: String,
     folder: TempDir,
 }
 

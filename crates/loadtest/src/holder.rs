@@ -30,7 +30,7 @@ pub(crate) struct Context<T> {
     /// The service under test.
     pub(crate) target: T,
     /// The timing parameters.
-    pub(crate) pace: Pace,
+    pub pace: Pace,
     /// Limits concurrent connection attempts. The original tool opened its connections one at a
     /// time.
     pub(crate) connecting: Semaphore,
@@ -39,7 +39,7 @@ pub(crate) struct Context<T> {
     /// Receives the holders' events.
     pub(crate) sink: Box<dyn Fn(Event)>,
     /// The id of this process.
-    pub(crate) pid: u32,
+    pub pid: u32,
     /// Connections opened so far.
     pub(crate) opened: std::cell::Cell<u32>,
 }

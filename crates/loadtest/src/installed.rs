@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// # Errors
 /// The program or `setpriv` is missing. The message names the Debian package.
-pub(crate) fn version(program: &str, package: &str, label: &str) -> Result<(String, String), RunError> {
+pub fn version(program: &str, package: &str, label: &str) -> Result<(String, String), RunError> {
     let run = |program: &str, package: &str| {
         Command::new(program).arg("--version").output().map_err(|error| {
             broken(format!(
@@ -39,14 +39,14 @@ pub(crate) fn version(program: &str, package: &str, label: &str) -> Result<(Stri
 
 /// A command whose process is killed when the calling thread exits, so that a killed benchmark
 /// leaves no server behind.
-pub(crate) fn command(program: &str) -> Command {
+pub fn command(program: &str) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", program]);
     command
 }
 
 /// Hides the variables with this prefix from a server, so that it has its default settings.
-pub(crate) fn remove_variables(command: &mut Command, prefix: &str) {
+pub fn remove_variables(command: &mut Command, prefix: &str) {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with(prefix)) {
         command.env_remove(name);
     }
@@ -54,7 +54,7 @@ pub(crate) fn remove_variables(command: &mut Command, prefix: &str) {
 
 /// Reserves a free port by binding it without listening. A server that sets `SO_REUSEADDR` can
 /// listen there, while the system assigns the port to no other process.
-pub(crate) fn reserve_port() -> io::Result<(TcpSocket, u16)> {
+pub fn reserve_port() -> io::Result<(TcpSocket, u16)> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
@@ -63,25 +63,26 @@ pub(crate) fn reserve_port() -> io::Result<(TcpSocket, u16)> {
 }
 
 /// A server with temporary data. Dropping this kills it.
-pub(crate) struct ServerProcess {
+pub struct ServerProcess {
     child: Child,
     log: PathBuf,
 }
 
 impl ServerProcess {
     /// Starts the server, with its output in the file `log`.
-    pub(crate) fn spawn(mut command: Command, log: PathBuf) -> io::Result<ServerProcess> {
+    pub fn spawn(mut command: Command, log: PathBuf) -> io::Result<ServerProcess> {
         let file = File::create(&log)?;
         let child = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn()?;
         Ok(ServerProcess { child, log })
     }
 
-    pub(crate) fn pid(&self) -> u32 {
+    /// The server's process id.
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
     /// If the process has exited, says so, with its status and the end of its log.
-    pub(crate) fn exit_message(&mut self) -> io::Result<Option<String>> {
+    pub fn exit_message(&mut self) -> io::Result<Option<String>> {
         let message =
             |status| format!("exited ({status}); its log:\n{}", crate::process::log_tail(&self.log));
         Ok(self.child.try_wait()?.map(message))
@@ -91,11 +92,7 @@ impl ServerProcess {
     ///
     /// # Errors
     /// The server exited, or a minute has passed.
-    pub(crate) fn wait_until<T>(
-        &mut self,
-        name: &str,
-        probe: impl AsyncFn() -> Option<T>,
-    ) -> Result<T, RunError> {
+    pub fn wait_until<T>(&mut self, name: &str, probe: impl AsyncFn() -> Option<T>) -> Result<T, RunError> {
         let began = Instant::now();
         on_one_thread(async {
             let why = loop {

@@ -41,7 +41,7 @@ impl Latencies {
     }
 
     /// Merges `other` into this histogram.
-    pub(crate) fn add(&mut self, other: &Latencies) {
+    pub fn add(&mut self, other: &Latencies) {
         // This fails only if the bounds differ, and they are constant.
         let added = self.0.add(&other.0);
         debug_assert!(added.is_ok(), "{added:?}");

@@ -13,8 +13,8 @@
 //! connection per holder. Unlike that tool, it retries failed calls and verifies the run before it
 //! reports results: see [`checker`].
 //!
-//! The module `bench` has benchmarks of one property each. `compare` runs the load test against
-//! several systems, and `plot` draws the results.
+//! `compare` runs the load test against several systems, and `plot` draws the results. `servers`
+//! starts those systems, also for the benchmarks in `tests/bench`.
 //!
 //! The logic is pure: `workload`, `lines`, `checker`, `report`, and `holder` apart from its sleeps.
 //! Processes, clocks and sockets are in `workers`, `runner`, `embedded`, `clock`, `process` and
@@ -22,34 +22,34 @@
 
 use std::io;
 
-pub mod bench;
 pub mod chart;
 pub mod checker;
-mod clock;
+pub mod clock;
 pub mod compare;
-mod connector;
+pub mod connector;
 pub mod credential;
-mod embedded;
-mod etcd;
+pub mod embedded;
+pub mod etcd;
+pub mod flags;
 pub mod history;
 mod holder;
-mod installed;
+pub mod installed;
 pub mod latency;
 mod lines;
-mod pipeline;
+pub mod pipeline;
 pub mod plot;
-mod postgres;
+pub mod postgres;
 mod printer;
-mod process;
+pub mod process;
 mod recorder;
-mod redis;
 pub mod report;
-mod runner;
-mod table;
+pub mod runner;
+pub mod servers;
+pub mod table;
 pub mod target;
-mod targets;
+pub mod targets;
 pub mod timeline;
-mod workers;
+pub mod workers;
 pub mod workload;
 
 pub use embedded::TIED_FLAG;
@@ -96,7 +96,8 @@ pub enum RunError {
     OutputClosed,
 }
 
-pub(crate) fn broken(error: impl std::fmt::Display) -> RunError {
+/// A failure of the machine, a process or a check.
+pub fn broken(error: impl std::fmt::Display) -> RunError {
     RunError::Broken(error.to_string())
 }
 
@@ -143,7 +144,7 @@ pub fn run(mut run: Run, stop: impl Fn() -> bool) -> Result<Report, RunError> {
 }
 
 /// Runs a future and the tasks that it spawns on the current thread.
-fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
+pub fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(tokio::task::LocalSet::new().run_until(future))
 }

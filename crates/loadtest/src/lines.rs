@@ -41,11 +41,11 @@ pub(crate) struct Writer {
     /// The verbosity.
     pub(crate) style: Style,
     /// The holders' names, by number.
-    pub(crate) holders: Vec<String>,
+    pub holders: Vec<String>,
     /// The timing parameters.
-    pub(crate) pace: Pace,
+    pub pace: Pace,
     /// When the run started.
-    pub(crate) start: Nanos,
+    pub start: Nanos,
 }
 
 impl Writer {

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use nix::time::clock_getcpuclockid;
@@ -28,7 +28,7 @@ pub struct Usage {
 }
 
 /// Returns the usage of each process in `pids` that still runs.
-pub(crate) fn usage(pids: &[u32]) -> Vec<Usage> {
+pub fn usage(pids: &[u32]) -> Vec<Usage> {
     // A child's RSS would count again the pages that it shares with its parent and siblings. Its
     // proportional set size does not, but may be unreadable if it belongs to another user.
     sample(pids, |child| {
@@ -37,7 +37,7 @@ pub(crate) fn usage(pids: &[u32]) -> Vec<Usage> {
 }
 
 /// Like [`usage`], but omits the memory of children, which is slow to read.
-pub(crate) fn cpu_usage(pids: &[u32]) -> Vec<Usage> {
+pub fn cpu_usage(pids: &[u32]) -> Vec<Usage> {
     sample(pids, |_| None)
 }
 
@@ -67,13 +67,13 @@ fn cpu_time(pid: u32) -> Option<Duration> {
 /// The resident memory of these processes that no file backs. `None` if one has exited.
 ///
 /// Use it for differences: the kernel loads and evicts the pages of a program's code at any time.
-pub(crate) fn anonymous_bytes(pids: &[u32]) -> Option<u64> {
+pub fn anonymous_bytes(pids: &[u32]) -> Option<u64> {
     pids.iter().map(|pid| memory(*pid, "status", "RssAnon:")).sum()
 }
 
 /// The bytes of page cache that these processes and their children have dirtied. `None` if a count
 /// is unreadable.
-pub(crate) fn dirtied_bytes(pids: &[u32]) -> Option<u64> {
+pub fn dirtied_bytes(pids: &[u32]) -> Option<u64> {
     let of = |pid| {
         read(pid, "io")?.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok())
     };
@@ -95,24 +95,24 @@ fn ids(folder: &str) -> Vec<u32> {
 }
 
 /// The direct children of a process.
-pub(crate) fn children(parent: u32) -> impl Iterator<Item = u32> {
+pub fn children(parent: u32) -> impl Iterator<Item = u32> {
     stats().filter(move |(_, stat)| stat.parent == parent).map(|(pid, _)| pid)
 }
 
 /// Whether a signal has stopped the process.
-pub(crate) fn is_stopped(pid: u32) -> bool {
+pub fn is_stopped(pid: u32) -> bool {
     read(pid, "status").is_some_and(|status| status.contains("\nState:\tT"))
 }
 
 /// Whether the process exists, and has a thread without a tracer.
-pub(crate) fn has_untraced_thread(pid: u32) -> bool {
+pub fn has_untraced_thread(pid: u32) -> bool {
     let status = |thread| read(pid, &format!("task/{thread}/status"));
     let mut threads = ids(&format!("/proc/{pid}/task")).into_iter().filter_map(status);
     threads.any(|status| status.contains("\nTracerPid:\t0\n"))
 }
 
 /// Reads a file of `/proc/PID`.
-pub(crate) fn read(pid: u32, file: &str) -> Option<String> {
+pub fn read(pid: u32, file: &str) -> Option<String> {
     std::fs::read_to_string(format!("/proc/{pid}/{file}")).ok()
 }
 
@@ -144,16 +144,23 @@ impl Stat {
     }
 }
 
-/// A command that runs this binary, with pipes for stdin and stdout.
-pub(crate) fn tenure() -> io::Result<Command> {
-    // Read once: the path becomes invalid if a build replaces the binary during a run.
-    static PROGRAM: LazyLock<io::Result<PathBuf>> = LazyLock::new(std::env::current_exe);
+/// The program of servers and workers. It is read once, because this process's own path becomes
+/// invalid if a build replaces the binary during a run.
+static PROGRAM: OnceLock<io::Result<PathBuf>> = OnceLock::new();
+
+/// Names the `tenure` binary, if this process is another program. Call it before any start.
+pub fn use_program(path: PathBuf) {
+    PROGRAM.get_or_init(|| Ok(path));
+}
+
+/// A command that runs `tenure`, with pipes for stdin and stdout.
+pub fn tenure() -> io::Result<Command> {
     let missing = |error| io::Error::other(format!("cannot locate the tenure executable: {error}"));
-    Ok(server(PROGRAM.as_ref().map_err(missing)?))
+    Ok(server(PROGRAM.get_or_init(std::env::current_exe).as_ref().map_err(missing)?))
 }
 
 /// Like [`tenure`], for any program that runs a server.
-pub(crate) fn server(program: impl AsRef<std::ffi::OsStr>) -> Command {
+pub fn server(program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut command = Command::new(program);
     // A file or database that the environment names is meant for another server.
     command.env_remove("TENURE_CONFIG").env_remove("TENURE_STORE_URL").env_remove("TENURE_MIRROR_POSTGRES");
@@ -164,7 +171,7 @@ pub(crate) fn server(program: impl AsRef<std::ffi::OsStr>) -> Command {
 
 /// Stops a server that exits when its stdin closes. Kills it after `timeout`, which is harmless
 /// because its data is temporary.
-pub(crate) fn stop(child: &mut Child, timeout: Duration) {
+pub fn stop(child: &mut Child, timeout: Duration) {
     drop(child.stdin.take());
     let deadline = Instant::now() + timeout;
     while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {

@@ -37,7 +37,7 @@ pub struct Counters {
 
 impl Counters {
     /// Calls and connection attempts that failed or timed out.
-    pub(crate) fn failed(&self) -> u64 {
+    pub fn failed(&self) -> u64 {
         self.errors + self.timeouts
     }
 

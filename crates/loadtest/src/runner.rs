@@ -27,7 +27,7 @@ const CONNECTING_MAX: usize = 32;
 
 /// A command for all holders of a worker.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Command {
+pub enum Command {
     /// Connect and claim, as at the start.
     Connect,
     /// Close the connections, and let the leases expire.
@@ -96,7 +96,7 @@ fn spec(share: &Share, number: u32, holder: &str) -> HolderSpec {
 }
 
 /// Raises the soft limit of open descriptors to the hard one, and checks that the holders fit.
-pub(crate) fn raise_descriptors(holders: usize) -> io::Result<()> {
+pub fn raise_descriptors(holders: usize) -> io::Result<()> {
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
     if soft < hard {
         setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
@@ -113,7 +113,7 @@ pub(crate) fn raise_descriptors(holders: usize) -> io::Result<()> {
 }
 
 /// A message from a worker.
-pub(crate) enum Message {
+pub enum Message {
     /// A holder's event.
     Event(Event),
     /// The worker has stopped or failed.

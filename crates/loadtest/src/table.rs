@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// Writes a table. Each line ends with a newline.
-pub(crate) fn write<const N: usize>(
+pub fn write<const N: usize>(
     f: &mut fmt::Formatter<'_>,
     headings: [&str; N],
     rows: impl IntoIterator<Item = [String; N]>,

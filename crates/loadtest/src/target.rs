@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::history::Nanos;
 
 /// Timeout of a connection, a claim or an extend.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(5);
+pub const DEADLINE: Duration = Duration::from_secs(5);
 
 /// A service under test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -46,7 +46,7 @@ impl From<Contender> for &'static str {
 }
 
 /// Connects holders to a service.
-pub trait Target: 'static {
+pub(crate) trait Target: 'static {
     /// One holder's connection.
     type Session: Session;
 
@@ -59,7 +59,7 @@ pub trait Target: 'static {
 
 /// The identity and parameters of a holder.
 #[derive(Clone, Debug)]
-pub struct HolderSpec {
+pub(crate) struct HolderSpec {
     /// The holder's number in the workload.
     pub number: u32,
     /// The holder: `a0000/0`.
@@ -73,7 +73,7 @@ pub struct HolderSpec {
 }
 
 /// The calls of one holder.
-pub trait Session {
+pub(crate) trait Session {
     /// Claims the lease.
     ///
     /// # Errors
@@ -95,7 +95,7 @@ pub trait Session {
 
 /// Whether a claim is a retry after an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Attempt {
+pub(crate) enum Attempt {
     /// A new claim.
     New,
     /// A retry with the same sequence number, so that the claim takes effect at most once.
@@ -113,7 +113,7 @@ pub struct GrantInfo {
 
 /// Why a call did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CallError {
+pub(crate) enum CallError {
     /// Another holder has the lease. Wait until it is free.
     Held {
         /// The revision of the refusal, where the wait starts.

@@ -126,14 +126,14 @@ impl Sample {
 }
 
 /// Combines pairs of a count and a mean. Returns `None` if there are no calls.
-pub(crate) fn mean(parts: impl Iterator<Item = (u32, Option<f64>)>) -> Option<f64> {
+pub fn mean(parts: impl Iterator<Item = (u32, Option<f64>)>) -> Option<f64> {
     let parts = parts.filter_map(|(count, mean)| Some((f64::from(count), mean?)));
     let (count, sum) = parts.fold((0.0, 0.0), |all, (count, mean)| (all.0 + count, all.1 + count * mean));
     (count > 0.0).then(|| rounded(sum / count))
 }
 
 /// Rounds to three decimals. Further digits are noise.
-pub(crate) fn rounded(number: f64) -> f64 {
+pub fn rounded(number: f64) -> f64 {
     (number * 1_000.0).round() / 1_000.0
 }
 

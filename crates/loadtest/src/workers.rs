@@ -33,7 +33,7 @@ use crate::workload::Share;
 pub const CHILD_FLAG: &str = "--child";
 
 /// The running workers.
-pub(crate) struct Workers {
+pub struct Workers {
     /// Their messages. The channel closes when all workers have stopped.
     pub(crate) inbox: Receiver<Message>,
     handles: Vec<Worker>,
@@ -50,7 +50,7 @@ impl Workers {
     ///
     /// # Errors
     /// A child cannot be started.
-    pub(crate) fn start(shares: Vec<Share>) -> io::Result<Workers> {
+    pub fn start(shares: Vec<Share>) -> io::Result<Workers> {
         let (out, inbox) = mpsc::channel();
         let mut workers = Workers { inbox, handles: Vec::new() };
         let alone = shares.len() == 1;
@@ -69,7 +69,7 @@ impl Workers {
     ///
     /// # Errors
     /// A worker stopped early, or a call was invalid.
-    pub(crate) fn next_event(&self, timeout: Duration) -> Result<Option<Event>, RunError> {
+    pub fn next_event(&self, timeout: Duration) -> Result<Option<Event>, RunError> {
         let message = match self.inbox.recv_timeout(timeout) {
             Ok(message) => message,
             Err(RecvTimeoutError::Timeout) => return Ok(None),
@@ -79,7 +79,7 @@ impl Workers {
     }
 
     /// The unread events of stopped workers, up to time `end`.
-    pub(crate) fn remaining_events(&self, end: Nanos) -> impl Iterator<Item = Event> {
+    pub fn remaining_events(&self, end: Nanos) -> impl Iterator<Item = Event> {
         self.inbox.try_iter().filter_map(move |message| match message {
             Message::Event(event) if event.at <= end => Some(event),
             _ => None,
@@ -90,12 +90,12 @@ impl Workers {
     ///
     /// # Errors
     /// A worker has stopped.
-    pub(crate) fn send(&self, command: Command) -> io::Result<()> {
+    pub fn send(&self, command: Command) -> io::Result<()> {
         self.handles.iter().try_for_each(|worker| worker.send(command))
     }
 
     /// Stops all workers and waits for them. Their last messages remain in the inbox.
-    pub(crate) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         for worker in &mut self.handles {
             if let Worker::Child { child, .. } = worker {
                 drop(child.stdin.take());

@@ -49,7 +49,7 @@ pub struct Pace {
 
 impl Pace {
     /// All holders start at once, and extend after half of `ttl`.
-    pub(crate) fn of_ttl(ttl: Duration) -> Pace {
+    pub fn of_ttl(ttl: Duration) -> Pace {
         let (sleep, ramp) = (Duration::ZERO, Duration::ZERO);
         Pace { claim_time: ttl, renew_time: ttl / 2, sleep, ramp, duration: None, scale: 1.0 }
     }

@@ -13,7 +13,7 @@ use crate::batching::frame_answers::answer_slots;
 use crate::inbox::{InboundRequest, Stage};
 use crate::membership::bootstrap;
 use crate::membership::members::MemberChangeError;
-use crate::peer::peer_messages::{PeerRequest, PeerResponse, SyncResponse};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, SyncResponse, places};
 use crate::response::{ReplyFn, Unavailable};
 use crate::shared::Shared;
 
@@ -33,6 +33,9 @@ impl Shared {
                 self.ask_driver(InboundRequest::ReadIndex, PeerResponse::ReadIndex, None)
             }
             PeerRequest::Sync(request) => {
+                if let Some(places) = places::places_of(&request) {
+                    return self.serve(PeerRequest::Handover(places));
+                }
                 let request = |reply| InboundRequest::Sync(request, reply);
                 self.ask_driver(request, PeerResponse::Sync, SyncResponse::default())
             }

@@ -33,31 +33,30 @@
 //! the leader tracks them by follower (`waiter_sessions`).
 
 mod cancellation;
-mod credentials;
 mod direct;
 mod grants;
 mod lease_queue;
 mod places;
-mod pools;
 mod queues;
 mod successors;
 mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Claim, CredentialId, GrantInfo, Key, Refusal, Token, Ttl};
+use lease::{Claim, CredentialId, GrantInfo, Key, Refusal, Table, Token, Ttl};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
+use grants::unconfirmed;
 pub use lease_queue::{Absence, Arrival};
+use lease_queue::{LeaseQueue, Presence, Retention, Waiter};
+use places::HandoverWindow;
+use queues::{QueueId, Queues};
 pub use views::{Contention, PoolView, QueueView, WaiterView};
 
-use lease_queue::{LeaseQueue, Presence, Retention, Waiter};
 pub(crate) use lease_queue::{Ticket, confirm};
-use places::HandoverWindow;
 pub(crate) use places::Place;
-use queues::{QueueId, Queues};
 pub(crate) use successors::names_successor;
 
 /// How long a disconnected waiter keeps its position: long enough to reconnect.
@@ -442,6 +441,103 @@ pub(crate) fn is_transient(refusal: &Refusal) -> bool {
             | Refusal::PoolSize { .. }
             | Refusal::Retry
     )
+}
+
+impl Queue {
+    /// Records the credential of the new acquire `id`.
+    pub(crate) fn set_credential(&mut self, id: u64, credential: Option<CredentialId>) {
+        if let Some(acquire) = self.acquires.get_mut(&id) {
+            acquire.credential = credential;
+        }
+    }
+
+    /// The credential of acquire `id`, until it is answered.
+    pub(crate) fn credential(&self, id: u64) -> Option<CredentialId> {
+        self.acquires.get(&id)?.credential
+    }
+
+    /// Removes and answers the acquires whose credential `is_revoked`. They keep their places for a
+    /// while, because their clients may return with a new token.
+    pub(crate) fn dismiss_by_credential(
+        &mut self,
+        is_revoked: impl Fn(CredentialId) -> bool,
+        at: Reading,
+        now: Mono,
+    ) -> Vec<DueAnswer> {
+        let revoked = self.acquires.iter().filter(|(_, acquire)| acquire.credential.is_some_and(&is_revoked));
+        let ids: Vec<u64> = revoked.map(|(id, _)| *id).collect();
+        for id in &ids {
+            self.keep_place(*id, Absence::Skipped, now);
+        }
+        ids.into_iter().filter_map(|id| self.answer(id, Answer::Unauthenticated, at)).collect()
+    }
+}
+
+// Admits the acquires of pools. Unlike other acquires, they never begin with a claim: every slot
+// is chosen by the queue, even if it is free.
+
+impl Queue {
+    /// The pool request of acquire `id`; `None` if it is answered or is for a single lease.
+    pub(crate) fn pool_request(&self, id: u64) -> Option<PoolRequest> {
+        self.acquires.get(&id)?.pool
+    }
+
+    /// Admits the pool acquire `id`. The leader of `term` queues it, or answers it with the slot
+    /// that it already has. Repeated calls are harmless.
+    ///
+    /// # Errors
+    /// The refusal according to `table`, which may be out of date. The acquire stays unanswered.
+    pub(crate) fn admit_to_pool(
+        &mut self,
+        id: u64,
+        term: u64,
+        table: &Table,
+        at: Reading,
+    ) -> Result<Option<DueAnswer>, Refusal> {
+        let leads = self.leads();
+        let Some(acquire) = self.acquires.get(&id) else { return Ok(None) };
+        let Some(pool) = acquire.pool else { return Ok(None) };
+        if !leads {
+            return Ok(None);
+        }
+        let claim = &acquire.claim;
+        let held = table.held_pool_slot(claim, pool.slots).filter(|_| !lease::planted!(HeldSlotIgnored));
+        // During a pause, the table may have a grant that a lost entry has ended.
+        let held = held.filter(|_| table.pause_left().is_none());
+        // The limits may have changed since the holder got its slot.
+        if held.as_ref().is_none_or(|(_, grant)| grant.ttl != claim.ttl) {
+            table.settings().of(&claim.key.namespace).check_ttl(claim.ttl)?;
+        }
+        match held {
+            Some((_, grant)) if grant.ending.is_some() => Err(Refusal::Ending { deadline: grant.deadline }),
+            Some((slot, grant)) => {
+                Ok(self.take(id).map(|reply| (reply, Answer::Slot { slot, grant: unconfirmed(&grant), at })))
+            }
+            None => {
+                if !pool.waits {
+                    self.arrivals.push(id);
+                }
+                Ok(self.join(id, term, at))
+            }
+        }
+    }
+
+    /// Once all free slots are assigned, answers the acquires that got none and do not want to
+    /// wait.
+    pub(crate) fn settle_arrivals(&mut self, at: Reading) -> Vec<DueAnswer> {
+        let mut due = Vec::new();
+        if self.has_ready() {
+            return due;
+        }
+        for id in std::mem::take(&mut self.arrivals) {
+            if self.waiter_mut(id).is_some_and(|waiter| waiter.has_offer) {
+                self.arrivals.push(id);
+            } else {
+                due.extend(self.take(id).map(|reply| (reply, Answer::NotGranted { at })));
+            }
+        }
+        due
+    }
 }
 
 #[cfg(test)]

@@ -8,21 +8,20 @@
 //! the driver must see also wakes the driver.
 
 mod liveness;
-mod load;
-mod members;
 mod state;
 mod submit;
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
 use lease::batches::{Batch, Command};
 use lease::keys::lease_id;
-use lease::{BatchResult, Event, QUEUE_MAX, Table};
+use lease::{BatchResult, Event, QUEUE_MAX, READS_MAX, READS_PRESSED_MAX, RETRY_AFTER_MIN, Table, Ttl};
 
+use crate::batching::admission::Load;
 use crate::clock::Clock;
 use crate::commit_demand::CommitDemand;
 use crate::events::{Events, Window};
@@ -30,7 +29,8 @@ use crate::inbox::{Inbox, Stage};
 use crate::key_watches::KeyWatches;
 use crate::log::LogId;
 use crate::membership::bootstrap::BootstrapStage;
-use crate::membership::roster::Roster;
+use crate::membership::members::MemberView;
+use crate::membership::roster::{Peer, Roster};
 use crate::metrics::Recorder;
 use crate::queue::Queue;
 use crate::receipts::Receipts;
@@ -40,7 +40,6 @@ use crate::status::Status;
 use crate::timing::Timing;
 use crate::waits::{Waits, notify_free};
 use liveness::Liveness;
-use load::LoadGauge;
 pub(crate) use state::State;
 pub(crate) use submit::RETRY_AFTER;
 
@@ -325,6 +324,71 @@ impl Shared {
         }
         drop(inbox);
         self.poke();
+    }
+}
+
+// Publishes the member's load, so that front ends can reject requests without involving the
+// driver.
+
+/// The load as of the driver's last step.
+#[derive(Default)]
+struct LoadGauge {
+    load: AtomicU8,
+    retry_after: AtomicU64,
+}
+
+impl Shared {
+    /// Publishes the load level and the retry hint.
+    pub(crate) fn set_load(&self, load: Load, retry_after: Ttl) {
+        self.load.load.store(load as u8, Ordering::Relaxed);
+        self.load.retry_after.store(retry_after.as_nanos(), Ordering::Relaxed);
+    }
+
+    /// Whether there is no room for claims.
+    pub(crate) fn is_full(&self) -> bool {
+        self.load.load.load(Ordering::Relaxed) >= Load::Full as u8
+    }
+
+    /// Whether reads and new connections should be throttled.
+    pub(crate) fn is_under_pressure(&self) -> bool {
+        self.load.load.load(Ordering::Relaxed) >= Load::UnderPressure as u8
+    }
+
+    /// The retry hint for a rejected request.
+    pub(crate) fn retry_after(&self) -> Ttl {
+        Ttl::from_nanos(self.load.retry_after.load(Ordering::Relaxed)).max(RETRY_AFTER_MIN)
+    }
+
+    /// How many reads may wait. [`crate::shares`] applies the limit for clients. This bound leaves
+    /// room for its reserve, and for answered reads that count until the driver's step ends.
+    fn room_for_reads(&self) -> usize {
+        if self.is_under_pressure() { READS_PRESSED_MAX } else { 2 * READS_MAX }
+    }
+}
+
+impl Shared {
+    /// The applied membership, with the leader as this member knows it.
+    pub(crate) fn members(&self) -> Vec<MemberView> {
+        let leader = self.status().leader;
+        let state = self.state();
+        let view = |(id, peer): (&u64, &Peer)| MemberView {
+            id: *id,
+            address: peer.address.clone(),
+            is_voter: state.roster.voters.iter().any(|voters| voters.contains(id)),
+            leads: leader == Some(*id),
+            drains: peer.drains,
+            lacks: None,
+            heard_ago: None,
+        };
+        state.roster.peers.iter().map(view).collect()
+    }
+}
+
+impl State {
+    /// Applies a membership entry, and records the members that it removes.
+    pub(crate) fn take_members(&mut self, roster: Roster) {
+        self.removed.extend(self.roster.peers.keys().filter(|id| !roster.peers.contains_key(id)));
+        self.roster = roster;
     }
 }
 

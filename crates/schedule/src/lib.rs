@@ -15,7 +15,7 @@
 //! |---|---|
 //! | `expression`, `calendar` | parse a schedule, and find its occurrences |
 //! | `state`, `ending` | read a job from the table, and how each attempt has ended |
-//! | `progress`, `backoff` | fold an occurrence's attempts into its state |
+//! | `progress` | folds an occurrence's attempts into its state |
 //! | `limits` | when its next attempt may start, and whether it gets one |
 //! | `verdict` | whether one runner may try an occurrence, and when |
 //! | `advice`, `start`, `health` | answer the three questions above |
@@ -33,7 +33,6 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
 mod advice;
-mod backoff;
 mod calendar;
 mod ending;
 mod expression;

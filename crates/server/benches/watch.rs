@@ -7,8 +7,9 @@
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
+use member::config::{Config, Flags};
 use serde_json::{Value, json};
-use server::{Config, Flags, Server};
+use server::Server;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, client};
 
 const WATCHES_A_SESSION: usize = 500;

@@ -4,26 +4,25 @@
 //! differ from those of the operator's shell. Before a start, [`Diagnostics::of_config`] measures
 //! the calling process instead.
 
-use std::fs;
-use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
-use ::clock::{DRIFT_MAX, Sample};
 use api::wire::DiskUsage;
+use auth::tls::{self, Expiry, Reload};
+use clock::{DRIFT_MAX, Sample};
+use member::config::Config;
+use member::connection_limit::RESERVED_FILES;
+use member::store::{DatabaseProbe, DatabaseState};
 use nix::sys::resource::{Resource, getrlimit};
+use os::clock::wall_seconds;
+use os::system;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::config::Config;
-use crate::connection_limit::RESERVED_FILES;
 use crate::metrics::file_system_usage;
-use crate::os::clock::wall_seconds;
-use crate::os::system;
-use crate::store::{DatabaseProbe, DatabaseState};
-use crate::tls::{self, Expiry, Reload};
 
 /// The interval over which the two monotonic clocks are compared.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(200);

@@ -7,7 +7,7 @@
 //! * If the thread falls behind or a write fails, a later line says how many lines are missing.
 //! * Unwritten lines are lost if the leader is killed.
 //! * Timestamps are the UTC time of the write, a few milliseconds after the event.
-//! * The file is rotated by [`crate::os::rotating_file`]. Unlike Juju, it does not compress old files.
+//! * The file is rotated by [`os::rotating_file`]. Unlike Juju, it does not compress old files.
 //! * Shutdown waits a limited time for the writer, and then logs the number of unwritten lines.
 
 use std::io;
@@ -19,11 +19,10 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use juju::lease_log::{Stamp, has_line, line};
+use os::ends_within;
+use os::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
 use replica::{Handle, LedgerPage};
 use time::OffsetDateTime;
-
-use crate::os::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
-use crate::os::thread_join::ends_within;
 
 /// Juju's limits: 30 MB per file, and ten old files.
 pub(crate) const BOUNDS: Bounds = Bounds { bytes_max: 30 << 20, kept: 10 };

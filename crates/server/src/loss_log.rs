@@ -15,11 +15,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use lease::{EndReason, Event, EventKind, Holder, Key, Table, Token, Ttl};
+use os::ends_within;
+use os::log::wait_for_stderr;
+use os::rate_limit::{Rate, TokenBucket};
 use replica::Handle;
-
-use crate::log::wait_for_stderr;
-use crate::os::thread_join::ends_within;
-use crate::rate_limit::{Rate, TokenBucket};
 
 /// Expiries and revokes each have this rate, so that many expiries cannot hide a revoke.
 const RATE: Rate = Rate::per_second(10, 500);

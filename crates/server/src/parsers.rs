@@ -8,20 +8,17 @@
 //! Each function parses its input, panics if a property is violated, and returns whether the input
 //! was accepted.
 
-#[cfg(test)]
-pub(crate) mod edits;
-
 use std::fmt::Display;
 use std::path::Path;
 
 use api::calls::ClientFrame;
+use auth::identity::Secret;
+use member::config::Config;
+use member::data::{parse_identity, text_of_identity};
+use member::setup::join::{InvitationText, JoinToken};
 
-use crate::config::Config;
-use crate::data::{parse_identity, text_of_identity};
-use crate::identity::Secret;
-pub use crate::peers::parsers::hello;
 use crate::protocols::json;
-use crate::setup::join::{InvitationText, JoinToken};
+pub use member::peers::parsers::hello;
 
 /// The maximum length of an error message, in bytes.
 const REFUSAL_BYTES_MAX: usize = 2_000;

@@ -208,7 +208,7 @@ fn app_repeats_its_own_finished_job_but_ends_no_grant() {
 fn well_known_instance_ends_no_grant() {
     let guarded = Guarded::start();
     let token = app(&guarded, json!({}));
-    for instance in [0, api::JUJU_INSTANCE] {
+    for instance in [0, juju::JUJU_INSTANCE] {
         let mut grant =
             json!({"namespace": "prod", "name": "billing", "token": "1", "instance": instance.to_string()});
         assert_eq!(guarded.post(Some(&token), "/v1/release", &grant).status, 403, "{instance}");

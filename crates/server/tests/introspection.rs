@@ -1,7 +1,9 @@
 //! Tests Juju's introspection endpoints on a real server.
 
+use auth::identity::Secret;
+use member::config::{Config, Flags};
 use serde_json::{Value, json};
-use server::{Config, Flags, Secret, Server};
+use server::Server;
 use support::{Answer, Node, PATIENCE, http, until};
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";

@@ -22,8 +22,8 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use member::config::Config;
 use serde_json::{Value, json};
-use server::Config;
 use support::juju::{CONTROLLER_PATH, Juju, MODEL, controller};
 use support::{Node, until};
 

@@ -4,8 +4,10 @@
 use std::fs;
 use std::io::{Read, Write};
 
+use auth::identity::Secret;
+use member::config::{Config, Flags};
 use serde_json::{Value, json};
-use server::{Config, Flags, Secret, Server};
+use server::Server;
 use support::juju::{CONTROLLER_PATH, Juju, MODEL, OTHER_MODEL, claim_params, model_path};
 use support::{answer, connect, until};
 

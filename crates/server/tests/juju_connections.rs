@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use lease::{JUJU_CALLS_MAX, JUJU_FRAME_BYTES_MAX};
+use member::config::Config;
 use serde_json::{Value, json};
-use server::Config;
 use support::juju::{Juju, MODEL, OTHER_MODEL, controller, model_path};
 use support::{Node, PATIENCE, until};
 use tokio_tungstenite::tungstenite::Message;

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use member::config::Config;
 use serde_json::{Value, json};
-use server::Config;
 use support::juju::{Juju, MODEL};
 use support::{Node, ask, three_with, token, until};
 

@@ -7,8 +7,10 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
+use auth::identity::Secret;
+use member::config::{Config, Flags};
 use serde_json::{Value, json};
-use server::{Config, Flags, Secret, Server};
+use server::Server;
 use support::guarded::Guarded;
 use support::{answer, until};
 

@@ -12,11 +12,12 @@ export function median(values) {
 }
 
 /**
+ * Runs the `tenure-bench` that lies beside the program under test.
  * @param {Member[]} members
  * @param {string[]} args
  */
 export async function bench(members, ...args) {
   const endpoints = members.map(({ address }) => address).join();
-  const { stdout } = await run(TENURE, ["bench", ...args, "--endpoints", endpoints, "--json", "-"]);
+  const { stdout } = await run(`${TENURE}-bench`, [...args, "--endpoints", endpoints, "--json", "-"]);
   return JSON.parse(stdout).results.tenure;
 }

@@ -8,7 +8,7 @@ from .delay import delayed
 from .environment import PROXIES, ROOT, TENURE_BIN, attempt_tenure, run, run_tenure
 from .member import Member, request
 from .postgres import Database, Postgres
-from .process import Process, new_folder, reserve_address, start_server
+from .process import Process, cpu_of, new_folder, reserve_address, start_server
 from .relay import Relay
 from .starts import Starting, time_limit
 from .waiting import WAIT_SECONDS_MAX, eventually, until
@@ -27,6 +27,7 @@ __all__ = [
     "Starting",
     "Tenure",
     "attempt_tenure",
+    "cpu_of",
     "delayed",
     "eventually",
     "new_folder",

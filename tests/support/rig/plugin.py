@@ -30,7 +30,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    if item.get_closest_marker("exclusive"):
+    if any(map(item.get_closest_marker, ("exclusive", "search", "packaging"))):
         item.add_marker("slow")
     if item.get_closest_marker("namespaces"):
         item.add_marker("root")

@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
@@ -101,3 +102,8 @@ def start_server(
     process.spawn(command)
     process.wait_until(is_ready)
     return process
+
+
+def cpu_of(pid: int) -> float:
+    """Reads the clock that `clock_getcpuclockid` returns on Linux. /proc has steps of 10 ms."""
+    return time.clock_gettime(~pid << 3 | 2)

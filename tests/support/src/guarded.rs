@@ -4,8 +4,10 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use auth::identity::Secret;
+use member::config::{Config, Flags};
 use serde_json::{Value, json};
-use server::{Config, Flags, Secret, Server};
+use server::Server;
 
 use super::{Answer, Session, answer, connect, until};
 

@@ -31,7 +31,7 @@ mod wait;
 
 pub use cluster::{Cluster, Member};
 pub use command::{binary, closed_pipe, columns, done, program, said, tenure};
-pub use database::temporary::Server as Database;
+pub use loadtest::postgres::temporary::Server as Database;
 pub use node::{Node, config, three_with};
 pub use port::Port;
 pub use process::Process;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use server::{Config, Flags, Server};
+use member::config::{Config, Flags};
+use server::Server;
 
 use crate::port::Port;
 use crate::request::{Answer, get, http};

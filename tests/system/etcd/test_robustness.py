@@ -50,7 +50,9 @@ def pause_leader(cluster: Cluster) -> None:
 # The driver's build compiles most of etcd's server.
 @pytest.mark.slow
 @pytest.mark.prepare(call=build)
-@pytest.mark.parametrize("number", range(RUNS))
+@pytest.mark.parametrize(
+    "number", [0, *(pytest.param(it, marks=pytest.mark.search) for it in range(1, RUNS))]
+)
 @pytest.mark.parametrize(
     "kind",
     ["raft", "postgres", pytest.param("control", marks=pytest.mark.prepare(call=install_etcd))],

@@ -27,7 +27,7 @@ class Event:
     holder: str
     action: str
     lease: str
-    #: None for the programs in tests/system/peers that have no token.
+    #: None for the programs in tests/bench/peers that have no token.
     token: int | None
 
 

@@ -67,10 +67,10 @@ def install_from_conda(folder: Path, packages: str) -> None:
 
 #: In namespaces of their own, the tests can use the default ports, and can leave no process behind.
 ISOLATED = [pytest.mark.slow, pytest.mark.namespaces]
-WITH_RELEASE = [*ISOLATED, pytest.mark.prepare(call=build_release)]
+WITH_RELEASE = [*ISOLATED, pytest.mark.packaging, pytest.mark.prepare(call=build_release)]
 #: These tests keep the network. Their servers have a machine of their own, or a free port.
 WITH_REGISTRIES = [
-    pytest.mark.slow,
+    pytest.mark.packaging,
     pytest.mark.namespaces(network=False),
     pytest.mark.prepare(call=build_release),
 ]

@@ -15,7 +15,7 @@ from .project import Project
 from .support import CACHE
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.packaging,
     pytest.mark.namespaces(network=False),
     pytest.mark.prepare(call=partial(install_from_conda, CACHE / "gradle", "gradle=9.3 --no-deps")),
 ]

@@ -55,6 +55,7 @@ class Package(Case):
         )
         return f"{OPERATOR}tenure check db/primary {grant.split()[0]} --patience 60s"
 
+    @pytest.mark.first_lease
     def test_lease_survives_reboot_upgrade_and_removal(self) -> None:
         sh = self.machine
         self.assertEqual((self.unit("ActiveState"), sh("dpkg --verify tenure")), ("inactive", ""))

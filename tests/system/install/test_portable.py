@@ -20,7 +20,7 @@ def build_portable() -> None:
     shutil.copy(built.strip(), PORTABLE)
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.prepare(call=build_portable)]
+pytestmark = [pytest.mark.packaging, pytest.mark.prepare(call=build_portable)]
 
 
 @pytest.mark.namespaces
@@ -44,7 +44,7 @@ def test_production_member_warns(stack: contextlib.ExitStack) -> None:
 
 def test_run_and_bench_refuse(tmp_path: Path) -> None:
     job = ("run", "--ttl=5s", "job", "--", "touch", tmp_path / "ran")
-    for words, reason in (job, "outlive the lease"), (("bench", "claim"), "need Linux"):
+    for words, reason in (job, "outlive the lease"), (("claimer",), "need Linux"):
         refused = attempt(PORTABLE, *words)
         assert refused.returncode == 2
         assert reason in refused.stderr

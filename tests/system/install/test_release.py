@@ -75,7 +75,7 @@ class Files(Case):
             metadata[wheel] = wheel_metadata(wheel)
         for package in ("tenure-client-*.tgz", "tenure-server-*.tgz"):
             metadata[package] = json.loads(packed(package, "package/package.json"))["homepage"]
-        for crate in ("api", "client", "clock", "input", "lease"):
+        for crate in ("api", "client", "clock", "input", "lease", "pki"):
             metadata[crate] = packed(f"tenure-{crate}-*.crate", "*/Cargo.toml")
         self.assertEqual([it for it in metadata if f"https://{ADDRESS}" not in metadata[it]], [])
 

@@ -26,4 +26,4 @@ def prepare() -> None:
 
 
 WITH_HELM = pytest.mark.prepare(call=install_helm)
-WITH_KUBERNETES = [*ISOLATED, WITH_HELM, pytest.mark.prepare(call=prepare)]
+WITH_KUBERNETES = [*ISOLATED, pytest.mark.packaging, WITH_HELM, pytest.mark.prepare(call=prepare)]

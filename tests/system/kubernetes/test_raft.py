@@ -5,6 +5,7 @@ import shutil
 import signal
 import ssl
 
+import pytest
 import yaml
 
 from ..install.support import output
@@ -47,6 +48,7 @@ class Raft(BindingsCase):
             own = {self.read("secret", f"{pod}-{port}")["tls.key"] for port in ("server", "peer")}
             self.assertEqual(self.kubelet.visible_keys(pod), own)
 
+    @pytest.mark.first_lease
     def test_cluster_upgrades_and_refuses_emptied_volumes(self) -> None:
         self.install(*documented("Install with your own Secrets"))
         self.assert_pods_see_only_their_keys()

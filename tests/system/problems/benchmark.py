@@ -10,9 +10,8 @@ from collections.abc import Callable
 from statistics import median
 
 import pytest
-from rig import until
+from rig import cpu_of, until
 
-from ..locks.rounds import cpu_of
 from .scene import NO_DELAYS, new_scene
 
 IDLE_SECONDS = 5

@@ -27,10 +27,8 @@ from conformance.client import Client, start_client
 from conformance.drivers import DRIVERS, Driver
 from conformance.servers import Api
 from conformance.test_load import case_of
-from rig import ROOT, Relay, Tenure, eventually, run
+from rig import ROOT, Relay, Tenure, cpu_of, eventually, run
 from rig.postgres import Postgres
-
-from ..locks.rounds import cpu_of
 
 RUNS = int(os.environ.get("SCHEDULE_RUNS", "3"))
 JOBS = int(os.environ.get("SCHEDULE_JOBS", "2000"))

@@ -13,9 +13,8 @@ from statistics import median
 
 import pytest
 import tenure
-from rig import Member, Tenure, new_folder, until
+from rig import Member, Tenure, cpu_of, new_folder, until
 
-from ..locks.rounds import cpu_of
 from . import events
 from .fleet import LANGUAGES, POOL, Fleet, Options, prerequisites
 from .judge import Figures

@@ -16,7 +16,7 @@ from . import prepare
 from .prepare import CACHE, PROGRAMS
 from .wine import Wine, windows_path
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.packaging
 
 
 @pytest.fixture(scope="module")

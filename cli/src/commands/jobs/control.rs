@@ -1,17 +1,16 @@
-//! `tenure jobs NAME --run`, `--pause` and `--resume`.
+//! `tenure jobs NAME --run`, `--pause` and `--resume`, and the calls for a job's record.
 
 use std::time::Duration;
 
-use api::calls::{Call, DroppedRequest, PauseJob, Reply, RequestedRun, RunJob};
-use api::wire::{JobAttempt, ListJobs};
+use api::calls::{Call, DroppedRequest, JobRecordPage, PauseJob, Reply, RequestedRun, RunJob};
+use api::wire::{Code, JobAttempt, ListJobs};
+use command::connect::unexpected_reply;
+use command::exit::{Exit, Failure, quoted};
+use command::output::{Format, format_seconds, print_done, say, utc};
 use serde_json::json;
+use tenure_client::{Error, Session};
 
-use super::records::Records;
 use super::{Jobs, subject, view};
-use crate::connect::unexpected_reply;
-use crate::exit::{Exit, Failure, quoted};
-use crate::output::{Format, format_seconds, print_done, say};
-use crate::times::utc;
 
 /// How long a scheduler may take to start. One of 0.1.5 first needs its next poll.
 const START_WITHIN_MS: u64 = 10_000;
@@ -125,5 +124,42 @@ async fn start(
         }
         tokio::time::sleep(pause).await;
         pause = READ_EVERY.min(pause * 2);
+    }
+}
+
+pub(super) struct Records<'a> {
+    session: &'a Session,
+    patience: Duration,
+}
+
+impl<'a> Records<'a> {
+    pub(super) fn new(session: &'a Session, patience: Duration) -> Records<'a> {
+        Records { session, patience }
+    }
+
+    /// Sends a call that changes a record.
+    pub(super) async fn change(&self, call: Call) -> Result<Reply, Failure> {
+        let reply = self.session.execute(call, self.patience).await;
+        reply.map_err(|error| match error {
+            Error::Refused(it) if it.code == Code::NotFound => {
+                Failure::new(Exit::Refused, "no_job", it.message)
+            }
+            error => Failure::of_call(error, ". Check with `tenure jobs NAME`"),
+        })
+    }
+
+    /// Reads all pages, and joins them.
+    pub(super) async fn read(&self, mut request: ListJobs) -> Result<JobRecordPage, Failure> {
+        let mut all = JobRecordPage::default();
+        loop {
+            let reply = self.session.execute(Call::JobRecords(request.clone()), self.patience).await?;
+            let Reply::JobRecords(page) = reply else { return Err(unexpected_reply()) };
+            all.jobs.extend(page.jobs);
+            all.now_ms = page.now_ms;
+            if page.next.is_none() {
+                return Ok(all);
+            }
+            request.after = page.next;
+        }
     }
 }

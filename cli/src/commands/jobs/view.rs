@@ -5,10 +5,8 @@
 
 use api::calls::{DroppedRequest, JobRecordView};
 use api::wire::{JobAttempt, JobView, ScheduleView};
-
-use crate::exit::{escaped, quoted};
-use crate::output::{Format, cell, format_millis, format_seconds};
-use crate::times::{ago, utc};
+use command::exit::{escaped, quoted};
+use command::output::{Format, ago, cell, format_millis, format_seconds, utc};
 
 pub(super) const JOB_TITLES: [&str; 10] = [
     "NAME",

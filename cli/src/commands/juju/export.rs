@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api::wire::{Lease, List};
+use command::connect::{AdminArgs, ClusterArgs};
+use command::exit::{Exit, Failure, quoted};
+use command::output::{PipeState, print, write_out, write_stream};
 use juju::snapshot::{Meta, Snapshot, SnapshotStream, StateDigest};
 use serde::Serialize;
 
-use crate::connect::{AdminArgs, ClusterArgs};
-use crate::exit::{Exit, Failure, quoted};
-use crate::output::{PipeState, print, write_out, write_stream};
 use crate::pages::for_each_page;
 
 /// Ends the output of a failed export. It is invalid YAML, so that no reader takes the leases so

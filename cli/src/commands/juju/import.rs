@@ -9,17 +9,16 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use api::JUJU_INSTANCE;
 use api::calls::{Call, Reply};
 use api::wire::{Claim, Count, Pin, Step};
+use command::connect::{AdminArgs, runtime, unexpected_reply};
+use command::exit::{Exit, Failure, escaped, quoted};
+use command::output::{print, say};
+use command::scope::Scope;
+use juju::JUJU_INSTANCE;
 use juju::snapshot::{Import, LeaseImport, SNAPSHOT_BYTES_MAX, Snapshot};
 use serde::Serialize;
 use tenure_client::Session;
-
-use crate::connect::{AdminArgs, runtime, unexpected_reply};
-use crate::exit::{Exit, Failure, escaped, quoted};
-use crate::output::{print, say};
-use crate::scope::Scope;
 
 /// Claims per frame.
 const FRAME: usize = 1_000;

@@ -2,14 +2,14 @@
 
 mod export;
 mod import;
+pub(crate) mod report;
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-
-use crate::connect::AdminArgs;
-use crate::exit::{Exit, Failure};
-use crate::scope::Scope;
+use command::connect::AdminArgs;
+use command::exit::{Exit, Failure};
+use command::scope::Scope;
 
 /// Import leases from Juju's controllers, or export them back.
 ///

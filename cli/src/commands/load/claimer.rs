@@ -6,20 +6,19 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use command::access_file;
+use command::connect::ENDPOINTS_DEFAULT;
+use command::credentials::CredentialArgs;
+use command::exit::{Exit, Failure};
+use command::output::say;
+use command::parse::{self, Endpoints};
+use command::usage::is_given;
 use loadtest::credential::Credential;
+use loadtest::flags::{JsonOutput, first_signal, parse_store, tls_files};
 use loadtest::target::Contender;
 use loadtest::workload::{Access, Pace, Workload, check_holder, make_holders};
 use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
-
-use super::{JsonOutput, first_signal, parse_store, tls_files};
-use crate::access_file;
-use crate::connect::ENDPOINTS_DEFAULT;
-use crate::credentials::CredentialArgs;
-use crate::exit::{Exit, Failure};
-use crate::output::say;
-use crate::parse::{self, Endpoints};
-use crate::usage::is_given;
 
 /// Run a load test in which holders compete for leases.
 ///

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, value_parser};
+use command::exit::{Exit, Failure};
+use command::output::{JsonFlag, json_line, say, write_out};
 use loadtest::compare::{Ramp, System};
+use loadtest::flags::first_signal;
 
-use super::{create_out, first_signal};
-use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, json_line, say, write_out};
+use super::create_out;
 
 /// Compare Tenure with PostgreSQL and etcd under a growing load, and write a report.
 ///

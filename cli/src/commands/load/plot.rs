@@ -6,21 +6,21 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use command::exit::{Exit, Failure};
+use command::output::{JsonFlag, json_line, print, say, write_out};
+use command::shell::quoted_path;
 use input::duration::GoDuration;
 use loadtest::plot::{self, Annotations, Counts, Input};
 use loadtest::timeline::Timeline;
 
 use super::create_out;
-use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, json_line, print, say, write_out};
-use crate::shell::quoted_path;
 
 /// The size limit of an input: about 20 million log lines.
 const BYTES_MAX: u64 = 1 << 30;
 /// The number of runs in one figure that its markers can distinguish.
 const RUNS_MAX: usize = 10;
 
-/// Draw the results of load tests as SVG and PNG.
+/// Draw the results of load tests as SVG.
 ///
 /// The figures are claim time against successful claims, latency over time with faults marked,
 /// connections, and memory. A figure without data is omitted. Prints the paths of the files.
@@ -30,8 +30,8 @@ pub(crate) struct Plot {
     /// leadershipclaimer; "-" is stdin.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
-    /// The folder for the figures. A path that ends in .svg or .png gets only the figure of claim
-    /// times. Existing figures are replaced.
+    /// The folder for the figures. A path that ends in .svg gets only the figure of claim times.
+    /// Existing figures are replaced.
     #[arg(long, short, value_name = "PATH", default_value = "plots")]
     out: PathBuf,
     /// The name of a run in the legend; give it once for each run or for each file, in order
@@ -76,10 +76,13 @@ impl Plot {
             )));
         }
         let figures = plot::figures(&runs, &Annotations { article: self.article, marks: self.mark.clone() });
-        let is_file = self
-            .out
-            .extension()
-            .is_some_and(|end| end.eq_ignore_ascii_case("svg") || end.eq_ignore_ascii_case("png"));
+        let ends_in = |format| self.out.extension().is_some_and(|end| end.eq_ignore_ascii_case(format));
+        if ends_in("png") {
+            return Err(Failure::usage(
+                "the figures are SVG; give --out a folder, or a file that ends in .svg",
+            ));
+        }
+        let is_file = ends_in("svg");
         let files = match (figures.first(), is_file) {
             (Some(("claims", chart)), true) => {
                 chart.save(&self.out)?;

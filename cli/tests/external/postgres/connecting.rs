@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use database::temporary::{Options, Replication};
+use loadtest::postgres::temporary::{Options, Replication};
 use support::Database;
 use support::folder::{Folder, exits, until};
 

@@ -3,7 +3,7 @@
 
 use std::net::TcpListener;
 
-use database::temporary::Replication;
+use loadtest::postgres::temporary::Replication;
 use support::folder::{Folder, Member, exits, token, until};
 use support::{Database, Process, done};
 

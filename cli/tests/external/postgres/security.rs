@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use database::temporary::Options;
+use loadtest::postgres::temporary::Options;
 use support::folder::{Folder, exits, until};
 use support::{Database, done};
 

@@ -37,7 +37,7 @@ fn client_and_peer_ports_refuse_tls_1_2() {
     let (folder, database) = (Folder::new(), Database::start().unwrap());
     done(folder.command("init raft"));
     done(folder.command(&format!("init stored --store {}", database.url())));
-    let config = ClientConfig::builder_with_provider(input::certificate::provider().into())
+    let config = ClientConfig::builder_with_provider(pki::provider().into())
         .with_protocol_versions(&[&TLS12])
         .unwrap();
     let config = Arc::new(config.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
@@ -65,7 +65,7 @@ fn tls_1_2_server(folder: &Folder) -> ServerConnection {
     let read = |name| fs::read(folder.path("tenure/node").join(name)).unwrap();
     let chain = input::pem::certificates(&read("server.crt")).unwrap();
     let key = input::pem::private_key(&read("server.key")).unwrap();
-    let config = ServerConfig::builder_with_provider(input::certificate::provider().into())
+    let config = ServerConfig::builder_with_provider(pki::provider().into())
         .with_protocol_versions(&[&TLS12])
         .unwrap()
         .with_no_client_auth();

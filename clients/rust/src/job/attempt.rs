@@ -8,7 +8,7 @@ use futures_util::future::Shared;
 use tokio::sync::oneshot;
 
 use super::cancellation::{Cancellation, Cause};
-use super::end::{JobEnd, JobReceipt};
+use super::{JobEnd, JobReceipt};
 use crate::clock::millis;
 use crate::guard::Ending;
 use crate::machine::steps::Response;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::rules::Quoted;
 use api::wire::{Code, Problem};
 
-use super::end::JobEnd;
+use super::JobEnd;
 use crate::clock::millis;
 use crate::{Error, LossReason, Unavailable};
 

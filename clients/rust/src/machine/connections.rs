@@ -1,7 +1,7 @@
 //! Chooses the endpoint, and manages the session's connections (*links*).
 //!
 //! A session sends on its *current* connection. While it switches, it also has *candidates* (see
-//! `race`), and afterwards *draining* connections that still deliver responses (see `draining`).
+//! `race`), and afterwards *draining* connections that still deliver responses.
 //!
 //! ```text
 //!  connect ──▶ candidate ──welcomed──▶ current ──replaced──▶ draining ──answered, or 10 s──▶ closed
@@ -16,23 +16,17 @@
 //! there, so that a restarted member gets its share of the load again. Each time the home member
 //! asks the session to leave, the session stays away twice as long.
 
-mod draining;
 mod liveness;
 mod race;
-mod renewal;
-mod rest;
 mod silence;
-mod visit;
 
 use std::time::Duration;
 
 use api::calls::{Call, ClientFrame};
 use api::wire;
 
-use self::draining::Draining;
 use self::liveness::IDLE_TIMEOUT;
 use self::silence::Probe;
-use self::visit::Visit;
 use super::op::Stage;
 use super::steps::{Effect, Request};
 use super::{LinkId, Machine, OpId, Timer};
@@ -63,7 +57,7 @@ pub(super) struct Connections {
     home_since: Option<Instant>,
     /// How many consecutive times home has asked the session to leave.
     sent_away: u32,
-    /// The number of consecutive connections that their members soon sent away (see `rest`).
+    /// The number of consecutive connections that their members soon sent away.
     short_links: usize,
     /// The number of consecutive failures to connect.
     failures: u32,
@@ -419,5 +413,223 @@ impl Machine {
         for id in ready.collect::<Vec<_>>() {
             self.finish_ready(id);
         }
+    }
+}
+
+impl Machine {
+    /// Replaces the endpoints, which must include that of the current connection. The session moves
+    /// when it next returns home, or loses that connection.
+    pub(crate) fn set_endpoints(&mut self, now: Instant, endpoints: Vec<String>, effects: &mut Vec<Effect>) {
+        std::mem::swap(&mut self.out, effects);
+        if !self.connections.candidates.is_empty() || self.timers.is_set(&Timer::Connect) {
+            self.end_race();
+            self.restart_connecting(now);
+        }
+        let old = std::mem::replace(&mut self.config.endpoints, endpoints);
+        let new = &self.config.endpoints;
+        let connections = &mut self.connections;
+        let draining = connections.draining.iter_mut().map(|draining| &mut draining.link);
+        for link in connections.current.iter_mut().chain(draining) {
+            // The endpoint of a draining connection may be gone. Only a message would use it.
+            link.endpoint = new.iter().position(|name| *name == old[link.endpoint]).unwrap_or(0);
+        }
+        match (&mut connections.visit, &connections.current) {
+            (Some(visit), Some(link)) => visit.endpoint = link.endpoint,
+            _ => connections.visit = None,
+        }
+        connections.cursor = new.iter().position(|name| !old.contains(name)).unwrap_or(0);
+        connections.causes = vec![None; new.len()];
+        connections.homing = false;
+        let is_away = connections.current.as_ref().is_some_and(|link| link.endpoint != 0);
+        let home_at = is_away.then(|| self.home_at(now));
+        self.timers.set(Timer::Home, home_at);
+        std::mem::swap(&mut self.out, effects);
+    }
+
+    /// Opens a second connection to the current member. The first stays in use until the second
+    /// works. Returns `None` if the session is connecting already.
+    pub(crate) fn renew_link(&mut self, now: Instant) -> Option<Effect> {
+        let connections = &mut self.connections;
+        let endpoint = connections.current.as_ref().filter(|_| connections.candidates.is_empty())?.endpoint;
+        Some(Effect::Open { link: connections.open_at(now, endpoint), endpoint })
+    }
+
+    /// Stops sending on a connection whose credentials were refused. The next step reconnects.
+    pub(crate) fn retire_link(&mut self, now: Instant, id: LinkId, effects: &mut Vec<Effect>) {
+        let Some(link) = self.connections.current.take_if(|link| link.id == id) else { return };
+        std::mem::swap(&mut self.out, effects);
+        self.connections.cursor = link.endpoint;
+        self.drain(now, link);
+        self.restart_connecting(now);
+        std::mem::swap(&mut self.out, effects);
+    }
+}
+
+// Stops the reconnects of a session that every member sends away.
+//
+// A full member admits only a few short sessions, so that holders can extend, and soon ends each
+// with `going`. A session that returned at once would take the turn of a holder. A *resting*
+// session therefore connects only when a call needs it.
+
+/// A connection is short if its member sends `going` within this time.
+const SHORT: Duration = Duration::from_secs(3);
+/// The shortest pause of a rejected wait, acquire or watch. Twice this time still keeps a place.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+
+impl Connections {
+    /// Records a go-away notice on the current connection.
+    fn record_going(&mut self, now: Instant) {
+        let Some(link) = self.current.as_mut().filter(|link| !link.is_sent_away) else { return };
+        link.is_sent_away = true;
+        let is_short = now < link.accepted_at.after(SHORT);
+        self.short_links = if is_short { self.short_links.saturating_add(1) } else { 0 };
+    }
+
+    /// Records the end of a current connection.
+    fn record_end(&mut self, now: Instant, link: &Connection) {
+        if !link.is_sent_away || link.accepted_at.after(SHORT) <= now {
+            self.short_links = 0;
+        }
+    }
+
+    /// Another endpoint may have room, so each gets one try before the session rests.
+    fn is_resting(&self) -> bool {
+        self.short_links > self.causes.len()
+    }
+}
+
+impl Machine {
+    /// Whether every member has sent the session away.
+    pub(crate) fn is_resting(&self) -> bool {
+        self.connections.is_resting()
+    }
+
+    /// The pause of a wait, acquire or watch that a full member has rejected, if the session rests.
+    pub(in crate::machine) fn resting_pause(&mut self) -> Option<Duration> {
+        self.connections.is_resting().then(|| PAUSE_MIN + self.rng.up_to(PAUSE_MIN))
+    }
+}
+
+// Lets a session replace its connection by another one to the same endpoint.
+//
+// A host name can stand for several members, and the other endpoints may be machines that no
+// longer exist. A name with three addresses therefore gets three connections in a row, before the
+// other endpoints have their turn. `resolver` chooses the address.
+
+/// A connection that lasts this long has worked, so the count of returns starts again.
+const SETTLED_AFTER: Duration = Duration::from_secs(10);
+
+/// Consecutive connections to one host name.
+#[derive(Clone, Copy, Debug)]
+struct Visit {
+    endpoint: usize,
+    /// At least 1.
+    addresses: usize,
+    /// The number of connections before the latest.
+    returns: usize,
+    /// When the latest connection was accepted.
+    since: Instant,
+}
+
+impl Visit {
+    fn returns(self, now: Instant) -> usize {
+        if now < self.since.after(SETTLED_AFTER) { self.returns } else { 0 }
+    }
+}
+
+impl Connections {
+    /// Starts the next race at the latest endpoint, unless all its addresses have had their turn.
+    fn prefer_next_address(&mut self, now: Instant) {
+        if let Some(visit) = self.visit
+            && !self.homing
+            && (self.current.is_some() || self.failures == 0)
+            && !(visit.returns(now) + 1).is_multiple_of(visit.addresses)
+        {
+            self.cursor = visit.endpoint;
+        }
+    }
+
+    /// The endpoint that a race omits, because it would lead to the current member again.
+    fn omitted_endpoint(&self, now: Instant) -> Option<usize> {
+        // An access file lists the cluster's name first. With one address, it may be a balancer.
+        let may_return = |it: Visit| it.addresses > 1 || (it.endpoint == 0 && it.returns(now) == 0);
+        let link = self.current.as_ref()?;
+        (!self.visit.is_some_and(may_return)).then_some(link.endpoint)
+    }
+}
+
+impl Machine {
+    /// Reports how many addresses the host of a new current connection has: 0 for an IP address.
+    pub(crate) fn record_visit(&mut self, now: Instant, addresses: usize) {
+        let endpoint = self.connections.endpoint();
+        let earlier = self.connections.visit.filter(|visit| visit.endpoint == endpoint);
+        let returns = earlier.map_or(0, |visit| visit.returns(now) + 1);
+        self.connections.visit =
+            (addresses > 0).then_some(Visit { endpoint, addresses, returns, since: now });
+    }
+
+    /// Whether the session knows another endpoint or address.
+    pub(in crate::machine) fn has_alternative(&self) -> bool {
+        self.endpoints() > 1 || self.connections.visit.is_some_and(|visit| visit.addresses > 1)
+    }
+}
+
+// Connections that the session no longer sends on, and that still deliver responses.
+//
+// A draining connection is closed when all its frames are answered, or after 10 s. If it can still
+// report a grant (see `late`), it stays open for up to 10 minutes.
+
+/// How long a replaced connection stays open for outstanding responses.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same limit if the connection can still report a grant.
+const LATE_TIMEOUT: Duration = Duration::from_mins(10);
+/// The most draining connections. Each retry at a hanging member adds one, and each uses a socket.
+const DRAINING_MAX: usize = 4;
+
+#[derive(Debug)]
+struct Draining {
+    link: Connection,
+    /// When the session stopped sending on it.
+    since: Instant,
+}
+
+impl Machine {
+    /// Starts to drain the former current connection. Older draining connections stay open, because
+    /// a slow cluster answers the oldest attempt first. If there are too many, closes the oldest one
+    /// that cannot report a grant, or else the oldest.
+    fn drain(&mut self, now: Instant, link: Connection) {
+        let older: Vec<LinkId> = self.connections.draining.iter().map(|it| it.link.id).collect();
+        self.timers.set(Timer::Connection(link.id), Some(now.after(DRAIN_TIMEOUT)));
+        self.move_waits(link.id);
+        self.connections.draining.push(Draining { link, since: now });
+        if older.len() >= DRAINING_MAX {
+            let least_useful = older.iter().find(|id| !self.may_report_grant(**id)).unwrap_or(&older[0]);
+            self.drop_link(now, *least_useful);
+        }
+    }
+
+    fn draining_due(&mut self, now: Instant, id: LinkId, since: Instant) {
+        let closes_at = since.after(LATE_TIMEOUT);
+        if now < closes_at && self.may_report_grant(id) {
+            return self.timers.set(Timer::Connection(id), Some(closes_at));
+        }
+        self.drop_link(now, id);
+    }
+
+    /// Closes the draining connections that have no unanswered frame.
+    pub(in crate::machine) fn close_drained(&mut self) {
+        while let Some(at) = self.connections.draining.iter().position(|it| self.is_drained(it.link.id)) {
+            let id = self.connections.draining.remove(at).link.id;
+            self.timers.set(Timer::Connection(id), None);
+            self.out.push(Effect::Close { link: id });
+        }
+    }
+
+    fn is_drained(&self, id: LinkId) -> bool {
+        !self.frames.values().any(|(_, on)| *on == id) && !self.expects_late_response(id)
+    }
+
+    fn drop_link(&mut self, now: Instant, id: LinkId) {
+        self.break_link(now, id, "replaced by another connection");
     }
 }

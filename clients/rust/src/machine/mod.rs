@@ -32,7 +32,6 @@
 //! | `late` | replies to calls that have ended |
 //! | `withdrawal` | the cleanup before a close |
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
-//! | `extend_failures` | the cause of a loss |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
 //! | `instance`, `assignment` | the session's instances; which one a call uses |
@@ -44,7 +43,6 @@ mod cluster_binding;
 mod connections;
 mod deadlines;
 mod dispatch;
-mod extend_failures;
 mod hold_all;
 mod instance;
 mod keep_alive;
@@ -55,7 +53,6 @@ mod leases;
 mod op;
 mod part;
 mod reply_classifier;
-mod response_times;
 mod responses;
 mod runs;
 mod spelling;
@@ -108,7 +105,7 @@ pub struct Machine {
     connections: Connections,
     clusters: Clusters,
     timers: Timers,
-    response_times: response_times::ResponseTimes,
+    response_times: deadlines::ResponseTimes,
     /// The latest frame id. Ids are unique across connections.
     frame_last: u64,
     /// The latest id of the session's own calls, from `OWN_OPS_START`.
@@ -139,7 +136,7 @@ impl Machine {
             lapsed: BTreeMap::new(),
             clusters: Clusters::default(),
             timers: Timers::default(),
-            response_times: response_times::ResponseTimes::default(),
+            response_times: deadlines::ResponseTimes::default(),
             frame_last: 0,
             own_op_last: OWN_OPS_START,
             seq_last: 0,

@@ -8,9 +8,8 @@ use api::rules::{Ttl, patience_for};
 use api::wire;
 use smallvec::SmallVec;
 
-use super::deadlines::{ACQUIRE_DEADLINE, tries_pool_once};
+use super::deadlines::{ACQUIRE_DEADLINE, ResponseTimes, tries_pool_once};
 use super::lease_name::{LeaseName, Names};
-use super::response_times::ResponseTimes;
 use super::steps::Request;
 use super::{LinkId, OpId};
 use crate::clock::millis;

@@ -12,25 +12,26 @@
 //! fails no connection attempt.
 
 mod errors;
-mod files;
 mod stream;
 #[cfg(test)]
 mod tests;
 mod tickets;
 
-use std::fmt;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, fs, thread};
 
+use input::pem;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{CipherSuite, ClientConfig, RootCertStore, version};
 use tokio::sync::oneshot;
 
-pub(crate) use errors::cause;
-use files::{Stamps, certificates, private_key};
-pub(crate) use stream::{Stream, secure};
 use tickets::TicketStore;
+
+pub(crate) use errors::cause;
+pub(crate) use stream::{Stream, secure};
 
 /// A reload is abandoned after this time. A new one may succeed if the file system has been
 /// replaced.
@@ -234,7 +235,7 @@ impl LoadedConfig {
                 .add(certificate)
                 .map_err(|error| wrong(settings.ca, format!("not a valid CA certificate: {error}")))?;
         }
-        let mut provider = input::certificate::provider();
+        let mut provider = pki::provider();
         // Prefer the suite with SHA-256. Most CPUs have instructions for it, but not for SHA-384.
         provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
         let builder = ClientConfig::builder_with_provider(Arc::new(provider))
@@ -253,9 +254,7 @@ impl LoadedConfig {
                     error @ rustls::Error::InvalidCertificate(_) => {
                         wrong(settings.cert, format!("it must be X.509 version 3: {error}"))
                     }
-                    rustls::Error::General(_) => {
-                        wrong(settings.key, input::certificate::UNSUPPORTED_KEY.to_owned())
-                    }
+                    rustls::Error::General(_) => wrong(settings.key, pki::UNSUPPORTED_KEY.to_owned()),
                     error => wrong(settings.key, format!("it cannot be used: {error}")),
                 })?
             }
@@ -270,4 +269,34 @@ impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Tls({:?})", self.files)
     }
+}
+
+/// The inode, modification time and size of each file. `None` for a missing file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Stamps(Vec<Option<(u64, i64, i64, u64)>>);
+
+impl Stamps {
+    fn of(files: &TlsFiles) -> Stamps {
+        let own = files.own.iter().flat_map(|own| [&own.cert, &own.key]);
+        let stamp = |path| {
+            let it = fs::metadata(path).ok()?;
+            Some((it.ino(), it.mtime(), it.mtime_nsec(), it.size()))
+        };
+        Stamps(std::iter::once(&files.ca).chain(own).map(stamp).collect())
+    }
+}
+
+/// The certificates in the file of a setting.
+fn certificates(setting: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let wrong = |why| TlsError { setting, why };
+    let text = input::access::read_ca(path).map_err(wrong)?;
+    pem::certificates(&text).map_err(|fault| wrong(fault.to_string()))
+}
+
+/// The key in the file of a setting.
+fn private_key(setting: &'static str, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    let wrong = |why| TlsError { setting, why };
+    let bytes = input::file::read_credential(path).map_err(wrong)?;
+    input::file::check_secret(path).map_err(wrong)?;
+    pem::private_key(&bytes).map_err(|fault| wrong(fault.to_string()))
 }

@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use input::certificate::first_expiry;
+use pki::first_expiry;
 use rustls::client::{
     ClientSessionStore, Tls12ClientSessionValue, Tls13ClientSessionValue, verify_server_name,
 };

@@ -7,8 +7,6 @@
 //! Files are read for each connection, so a new password or certificate needs no restart.
 
 mod files;
-mod passfile;
-mod revocation;
 mod settings;
 mod tls;
 mod unsupported;

@@ -13,18 +13,20 @@
 //! Without a root certificate, the system's CAs then verify it. On this machine, the default is
 //! `prefer`.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, SupportedProtocolVersion};
 use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::files::File;
+use super::unsupported;
 use super::verifier::{Trust, Verifier, parse};
-use super::{revocation, unsupported};
 use crate::error::{Error, ErrorKind};
 use crate::parameters::{Environment, Parameters, minor_tls_version};
 
@@ -105,9 +107,9 @@ impl Tls {
                 .with_remedy("set sslrootcert to the CA's file"));
         }
 
-        let provider = Arc::new(input::certificate::provider_with_p384());
+        let provider = Arc::new(pki::provider_with_p384());
         let trust = roots.map(|file| {
-            let lists = revocation::lists(parameters, in_home(home, "root.crl"))?;
+            let lists = revocation_lists(parameters, in_home(home, "root.crl"))?;
             Trust::new(certificates(&file)?, lists, Arc::clone(&provider)).map_err(|error| {
                 file.invalid(error).with_remedy(
                     "check this file, and that each revocation list (sslcrl, sslcrldir or root.crl) has version 2",
@@ -167,7 +169,7 @@ fn versions(parameters: &Parameters) -> Result<Vec<&'static SupportedProtocolVer
 }
 
 fn system_bundle(environment: &Environment) -> Option<File> {
-    let path = environment("SSL_CERT_FILE").map(PathBuf::from).or_else(input::certificate::system_bundle)?;
+    let path = environment("SSL_CERT_FILE").map(PathBuf::from).or_else(pki::system_bundle)?;
     Some(File { parameter: "sslrootcert", path })
 }
 
@@ -182,4 +184,47 @@ fn client_certificates(file: &File) -> Result<Vec<CertificateDer<'static>>, Erro
             .map_err(|error| file.invalid(error.description()).with_remedy(error.remedy()))?;
     }
     Ok(chain)
+}
+
+// Reads libpq's certificate revocation lists: `sslcrl`, `sslcrldir`, or else `root.crl`.
+//
+// libpq skips the check if it cannot read a list. Here that is an error.
+
+/// All lists. `default` is the file that applies if no parameter names any.
+pub(super) fn revocation_lists(
+    parameters: &Parameters,
+    default: Option<PathBuf>,
+) -> Result<Vec<CertificateRevocationListDer<'static>>, Error> {
+    let folder = File::find("sslcrldir", parameters, None);
+    let mut files = Vec::from_iter(File::find("sslcrl", parameters, default.filter(|_| folder.is_none())));
+    if let Some(folder) = folder {
+        files.extend(files_in(&folder)?);
+    }
+    let mut lists = Vec::new();
+    for file in files {
+        // The decoder's error quotes the file, which may be a key.
+        match CertificateRevocationListDer::pem_slice_iter(&file.read()?).collect::<Result<Vec<_>, _>>() {
+            Ok(found) if !found.is_empty() => lists.extend(found),
+            _ => return Err(file.invalid("it is not a revocation list in PEM (-----BEGIN X509 CRL-----)")),
+        }
+    }
+    Ok(lists)
+}
+
+/// The lists in a folder. `openssl rehash` names them `HASH.r0`, `HASH.r1` and so on.
+fn files_in(folder: &File) -> Result<Vec<File>, Error> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(&folder.path).map_err(|error| folder.invalid(error))? {
+        let path = entry.map_err(|error| folder.invalid(error))?.path();
+        let number = path.extension().and_then(|extension| extension.to_str()?.strip_prefix('r'));
+        if number.is_some_and(|number| number.parse::<u32>().is_ok()) {
+            files.push(File { parameter: folder.parameter, path });
+        }
+    }
+    if files.is_empty() {
+        return Err(folder
+            .invalid("it has no revocation list")
+            .with_remedy("run `openssl rehash` on the folder"));
+    }
+    Ok(files)
 }

@@ -20,8 +20,8 @@ use tokio_postgres::error::SqlState;
 
 use crate::about::{Owner, Purpose};
 use crate::connection::Connection;
+use crate::durability;
 use crate::error::Error;
-use crate::probe;
 use crate::schema::qualify;
 use crate::session::Session;
 use crate::setup::{IfEmpty, prepare};
@@ -282,11 +282,14 @@ async fn read_status(connection: &Connection, schema: &str) -> Result<Row, Error
     let (system, timeline) = (&connection.reads_system_identifier, &connection.reads_timeline);
     let sql = || qualify(&statements::look(system.load(Relaxed), timeline.load(Relaxed)), schema);
     match connection.query_typed_one(&sql(), &[]).await.map_err(Error::from) {
-        Err(error) if probe::is_lasting(&error) => {}
+        Err(error) if durability::is_lasting(&error) => {}
         result => return result,
     }
-    system.store(probe::lasting_error(connection, probe::SYSTEM_IDENTIFIER).await?.is_none(), Relaxed);
-    timeline.store(probe::lasting_error(connection, probe::TIMELINE).await?.is_none(), Relaxed);
+    system.store(
+        durability::lasting_error(connection, durability::SYSTEM_IDENTIFIER).await?.is_none(),
+        Relaxed,
+    );
+    timeline.store(durability::lasting_error(connection, durability::TIMELINE).await?.is_none(), Relaxed);
     Ok(connection.query_typed_one(&sql(), &[]).await?)
 }
 

@@ -3,8 +3,8 @@
 //! Each statement is one transaction, so it changes its settings with `set_config` in a condition.
 //! Both kinds of commit also require the primary keys, so no write can omit that check.
 
+use crate::durability::SYSTEM_IDENTIFIER;
 use crate::keys::require_keys;
-use crate::probe::SYSTEM_IDENTIFIER;
 
 /// The commit waits for the disk and the synchronous standby, whatever the role's settings are. A
 /// cancelled wait shows only as a warning, which `client_min_messages` could hide.

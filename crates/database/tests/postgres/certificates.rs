@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use database::temporary::{Options, Server};
+use loadtest::postgres::temporary::{Options, Server};
 
 use crate::support::{connect, lines, major_version};
 

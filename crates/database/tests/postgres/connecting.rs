@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 
 use database::ErrorKind;
-use database::temporary::Server;
+use loadtest::postgres::temporary::Server;
 
 use crate::support::{WAIT_MAX, connect, query, server_with, write};
 

@@ -1,8 +1,8 @@
 //! `pg_restore` under open connections. It loads the rows first, and adds the primary keys last.
 // promise:database-failover
 
-use database::temporary::Server;
 use database::{Postgres, Projection, check_mirror, schema};
+use loadtest::postgres::temporary::Server;
 use replica::Window;
 use replica::postgres::AppendOutcome::{Committed, Rejected};
 use replica::postgres::{self, Database, DatabaseErrorKind};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use database::temporary::{Replication, Server};
 use database::{ErrorKind, Postgres};
+use loadtest::postgres::temporary::{Replication, Server};
 use replica::postgres::AppendOutcome::{Committed, CommittedLocally, Rejected};
 use replica::postgres::{Append, Database, DatabaseErrorKind};
 use tokio::time::timeout;

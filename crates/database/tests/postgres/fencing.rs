@@ -6,11 +6,11 @@
 mod example;
 
 use database::schema::fence_sql;
-use database::temporary::Server;
 use database::tokio_postgres::{self, Client};
 use futures_util::future::join_all;
 use lease::batches::Command;
 use lease::{Claim, Holder, Instance, Reason, RevokeWhen, Seq, Ttl};
+use loadtest::postgres::temporary::Server;
 use replica::{Handle, Window};
 
 use crate::member::{RaftMember, claim, decide, grant};

@@ -1,7 +1,7 @@
 //! Gives the same connection strings to Tenure and to psql.
 
 use database::Url;
-use database::temporary::Server;
+use loadtest::postgres::temporary::Server;
 
 use crate::support::{connect, major_version, query, server_with};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use database::Postgres;
-use database::temporary::Server;
 use futures_util::future::join_all;
+use loadtest::postgres::temporary::Server;
 use replica::postgres::AppendOutcome::{Committed, Rejected};
 use replica::postgres::{self, Append, Database, DatabaseErrorKind, EntryId, FOLLOW_ENTRIES_MAX, Snapshot};
 use support::Relay;

@@ -3,7 +3,7 @@
 use std::fs;
 
 use database::check_durability;
-use database::temporary::Server;
+use loadtest::postgres::temporary::Server;
 use replica::postgres::{Append, AppendOutcome, Database};
 
 use crate::support::{commit, entry, open, server_with, url};

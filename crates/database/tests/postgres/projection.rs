@@ -1,10 +1,10 @@
 //! The table `leaseholders` follows a replica through every kind of outage.
 
-use database::temporary::{Replication, Server};
 use database::{Connection, Projection};
 use futures_util::future::join_all;
 use lease::batches::Command;
 use lease::{Claim, Filter, Ttl};
+use loadtest::postgres::temporary::{Replication, Server};
 use replica::{Handle, Window};
 use support::Relay;
 use tokio::task::JoinHandle;

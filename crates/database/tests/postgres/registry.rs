@@ -1,6 +1,6 @@
 //! What servers publish about themselves in the table `servers`.
 
-use database::temporary::Server;
+use loadtest::postgres::temporary::Server;
 
 use crate::member::{start_stored, start_with_disagreeing_clocks};
 use crate::support::{admin, url, wait_for};

@@ -1,8 +1,8 @@
 //! Schemas that earlier versions wrote must keep working.
 
-use database::temporary::Server;
 use lease::batches::Command;
 use lease::{Outcome, Token, Ttl};
+use loadtest::postgres::temporary::Server;
 
 use crate::member::{claim, decide, grant, start_stored};
 use crate::support::{admin, url, wait_for};

@@ -1,8 +1,8 @@
 //! Creating a schema, and refusing the wrong one.
 
-use database::temporary::Server;
 use database::{ErrorKind, Postgres, Url, check_mirror, schema};
 use futures_util::future::join_all;
+use loadtest::postgres::temporary::Server;
 use replica::postgres::{Append, AppendOutcome, Database, DatabaseErrorKind};
 
 use crate::support::{admin, commit, entry, open, query, server_with, url, write_snapshot};

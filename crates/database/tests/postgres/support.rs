@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use database::temporary::{Options, Server};
 use database::tokio_postgres::SimpleQueryMessage;
 use database::{Connection, Error, Postgres, Url};
+use loadtest::postgres::temporary::{Options, Server};
 use replica::postgres::{Append, AppendOutcome, Database, EntryId, Snapshot};
 
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(90);

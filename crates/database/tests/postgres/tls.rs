@@ -3,8 +3,9 @@
 use std::fs;
 use std::process::Command;
 
-use database::ErrorKind::{self, Authentication, Configuration, Tls};
-use database::temporary::{Options, Server};
+use database::ErrorKind;
+use database::ErrorKind::{Authentication, Configuration, Tls};
+use loadtest::postgres::temporary::{Options, Server};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer, KeyIdMethod,
     KeyPair, RevokedCertParams, date_time_ymd,

@@ -26,7 +26,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Transport for T {}
 /// # Errors
 /// The file is unreadable or invalid.
 pub fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
-    let provider = Arc::new(input::certificate::provider());
+    let provider = Arc::new(pki::provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&version::TLS13])
         .map_err(|error| error.to_string())?;
@@ -81,5 +81,5 @@ impl ServerCertVerifier for AcceptAnyCertificate {
         Ok(ServerCertVerified::assertion())
     }
 
-    input::verify_signatures!();
+    pki::verify_signatures!();
 }

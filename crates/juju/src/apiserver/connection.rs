@@ -78,14 +78,14 @@ impl<S: Service> Connection<S> {
     ) -> Self {
         let target = match model {
             None => Target::Controller,
-            Some(uuid) if api::is_model_uuid(&uuid) => Target::Model(uuid),
+            Some(uuid) if crate::is_model_uuid(&uuid) => Target::Model(uuid),
             Some(other) => Target::Unknown(Quoted(&other).to_string()),
         };
         Self {
             service,
             settings,
             target,
-            controller: api::juju_uuid(cluster),
+            controller: crate::juju_uuid(cluster),
             host: host.filter(|host| host.len() <= HOST_BYTES_MAX).map(str::to_owned),
             state: Mutex::new(State { login: LoginState::None, pinged: Instant::now() }),
         }

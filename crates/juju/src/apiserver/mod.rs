@@ -12,7 +12,7 @@
 //!
 //! All protocols share the same leases. The leadership of application `mysql` in model UUID is the
 //! lease `mysql` in the namespace `application-leadership:UUID`. Juju identifies a holder by name
-//! only, so all claims use the instance [`api::JUJU_INSTANCE`].
+//! only, so all claims use the instance [`crate::JUJU_INSTANCE`].
 //!
 //! A client can do nothing before it logs in. The token is its only credential, so macaroons,
 //! nonces and redirects are not implemented. Neither are facades that are unrelated to leases.

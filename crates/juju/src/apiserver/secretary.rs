@@ -7,11 +7,11 @@
 
 use std::time::Duration;
 
-use api::JujuNamespace;
 use lease::Quoted;
 
 use super::errors::Error;
 use super::tags::{Tag, is_application, is_unit};
+use crate::JujuNamespace;
 
 /// One of Juju's namespaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

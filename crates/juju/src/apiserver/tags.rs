@@ -10,10 +10,10 @@
 //!  0             controller-0          a controller agent on Kubernetes
 //! ```
 
-use api::is_model_uuid;
 use lease::Quoted;
 
 use super::errors::Error;
+use crate::is_model_uuid;
 
 /// A parsed tag.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]

@@ -14,9 +14,10 @@
 
 use std::fmt::{self, Write as _};
 
-use api::YamlText;
 use lease::Ttl;
 use replica::{MemberView, Status, Unavailable};
+
+use crate::yaml_text::YamlText;
 
 const NOT_LEADING: &str = "\"raft-leader-flag\" not set: dependency not available";
 
@@ -162,7 +163,7 @@ impl Engine {
 
     /// `outstanding-expires` is always 0, because a lease expires when a log entry is applied.
     fn manager_report(&self) -> String {
-        let uuid = api::juju_uuid(self.cluster);
+        let uuid = crate::juju_uuid(self.cluster);
         let claims = self.status.queued;
         format!("entity-uuid: {uuid}\noutstanding-claims: {claims}\noutstanding-expires: 0\n")
     }

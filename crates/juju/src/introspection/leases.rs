@@ -17,8 +17,10 @@
 use std::fmt::Write as _;
 
 use api::wire::Span;
-use api::{JujuNamespace, YamlText};
 use lease::{Key, LeaseView, Name, Namespace, Time};
+
+use crate::JujuNamespace;
+use crate::yaml_text::YamlText;
 
 /// Selects leases by substring, as Juju does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

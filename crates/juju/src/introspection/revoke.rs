@@ -1,7 +1,8 @@
 //! The form of `POST /leases/revoke`. Its messages are the same as Juju's.
 
-use api::JujuNamespace;
 use input::message::clean;
+
+use crate::JujuNamespace;
 
 /// The lease to revoke.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -26,16 +26,18 @@ mod yaml;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use api::{JujuNamespace, YamlText};
+use input::duration::GoDuration;
+
+use crate::JujuNamespace;
+use crate::yaml_text::YamlText;
+use yaml::{Kind, Node, invalid};
 
 pub use meta::{InvalidMeta, Meta, StateDigest};
 pub use moment::Moment;
 pub use plan::{Import, LeaseImport};
 pub use stream::SnapshotStream;
 
-use input::duration::GoDuration;
 pub use yaml::InvalidYaml;
-use yaml::{Kind, Node, invalid};
 
 /// The version that is read and written.
 const VERSION: &str = "1";
@@ -189,7 +191,7 @@ fn read_key(node: &Node) -> Result<Key, InvalidYaml> {
     if JujuNamespace::parse(namespace).is_none() {
         return invalid(node.line, format!("namespace {} not valid", api::rules::Quoted(namespace)));
     }
-    if !api::is_model_uuid(model) {
+    if !crate::is_model_uuid(model) {
         return invalid(node.line, format!("model-uuid {} is not a UUID", api::rules::Quoted(model)));
     }
     Ok(Key { namespace: namespace.to_owned(), model: model.to_owned(), lease: lease.to_owned() })

@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::JujuNamespace;
 use api::rules::{TTL_MAX, TTL_MIN_DEFAULT};
+use input::duration::GoDuration;
 
 use super::{Entry, Key, Moment, Snapshot};
-use input::duration::GoDuration;
+use crate::JujuNamespace;
 
 /// The plan for importing a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -11,9 +11,7 @@ use plotters::coord::types::RangedCoordf64;
 pub(crate) enum Axis {
     /// Linear, and includes zero.
     Linear(&'static str),
-    /// Logarithmic, and covers at least a factor of ten.
-    Log(&'static str),
-    /// Logarithmic, for milliseconds. Each tick has its own unit.
+    /// Logarithmic over at least a factor of ten, for milliseconds. Each tick has its own unit.
     Latency(&'static str),
 }
 
@@ -21,7 +19,7 @@ impl Axis {
     pub(super) fn label(self) -> String {
         match self {
             Axis::Linear(label) => label.to_owned(),
-            Axis::Log(label) | Axis::Latency(label) => format!("{label}, log scale"),
+            Axis::Latency(label) => format!("{label}, log scale"),
         }
     }
 
@@ -55,7 +53,7 @@ impl Axis {
         let (low, high) = positions.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))).unwrap_or_default();
         let (low, high) = match self {
             Axis::Linear(_) => (low.min(0.0) * 1.2, high.max(1.0)),
-            Axis::Log(_) | Axis::Latency(_) => (low - 0.2, high.max(low + 0.8)),
+            Axis::Latency(_) => (low - 0.2, high.max(low + 0.8)),
         };
         Scale { axis: self, low, length: (high - low) * (1.0 + headroom) }
     }
@@ -124,9 +122,9 @@ mod tests {
 
     #[test]
     fn narrow_log_axis_has_several_ticks() {
-        assert_eq!(Axis::Log("ms").fit([1.1, 1.2].into_iter(), 0.1).key_points(10), [1.0, 2.0, 5.0]);
+        assert_eq!(Axis::Latency("ms").fit([1.1, 1.2].into_iter(), 0.1).key_points(10), [1.0, 2.0, 5.0]);
         assert_eq!(
-            Axis::Log("ms").fit([1.0, 2_000.0].into_iter(), 0.1).key_points(10),
+            Axis::Latency("ms").fit([1.0, 2_000.0].into_iter(), 0.1).key_points(10),
             [1.0, 10.0, 100.0, 1_000.0]
         );
     }

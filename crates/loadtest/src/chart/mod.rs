@@ -1,20 +1,17 @@
-//! Line charts as SVG and PNG.
+//! Line charts as SVG.
 //!
 //! Each series has its own marker and dash pattern, so a chart is readable without colour. The
-//! legend is below the axes, where it hides no data. The font is part of the binary.
+//! legend is below the axes, where it hides no data.
 
 mod axis;
 mod draw;
-mod style;
-mod text;
 
 use std::path::Path;
 
-use plotters::prelude::{BitMapBackend, IntoDrawingArea, SVGBackend};
+use plotters::prelude::{IntoDrawingArea, SVGBackend};
 
 pub(crate) use axis::Axis;
 
-use self::text::{Glyphs, WithFont};
 use crate::{RunError, broken};
 
 /// Replaces black and white if the reader prefers a dark theme.
@@ -22,9 +19,6 @@ const DARK_THEME: &str = "<style>@media (prefers-color-scheme: dark) { \
     [fill='#FFFFFF'] { fill: #0d1117 } \
     [fill='#000000'] { fill: #f0f6fc } \
     [stroke='#000000'] { stroke: #f0f6fc } }</style>";
-
-/// A PNG has this many pixels for each unit of an SVG, because plotters does not smooth wide lines.
-const PNG_ZOOM: u32 = 2;
 
 /// A line chart.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,7 +34,7 @@ pub struct Chart {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Series {
     /// The name in the legend. A series without a name or without points is not listed.
-    pub(crate) name: String,
+    pub name: String,
     pub(crate) kind: Kind,
     /// The points, from left to right.
     pub(crate) points: Vec<(f64, f64)>,
@@ -51,8 +45,6 @@ pub(crate) struct Series {
 pub(crate) enum Kind {
     /// A line with markers.
     Line,
-    /// A line with the value next to each point.
-    Values,
     /// Only markers.
     Points,
     /// A vertical line at each x, with a marker above the data. The y values are ignored.
@@ -70,13 +62,12 @@ impl Series {
 }
 
 impl Chart {
-    /// Writes the chart, as PNG if the file's extension is `png`, and otherwise as SVG.
+    /// Writes the chart as SVG.
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), RunError> {
-        let is_png = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("png"));
-        crate::write_file(path, if is_png { self.png()? } else { self.svg()?.into_bytes() })
+        crate::write_file(path, self.svg()?)
     }
 
     /// Whether the chart would show no measurement.
@@ -95,24 +86,8 @@ impl Chart {
 
     fn svg(&self) -> Result<String, RunError> {
         let mut svg = String::new();
-        let backend = WithFont::new(SVGBackend::with_string(&mut svg, self.size(1)), Glyphs::ByViewer)?;
-        self.draw(&backend.into_drawing_area(), 1).map_err(broken)?;
+        self.draw(&SVGBackend::with_string(&mut svg, self.size()).into_drawing_area()).map_err(broken)?;
         Ok(svg.replace("</svg>", &format!("{DARK_THEME}\n</svg>")))
-    }
-
-    fn png(&self) -> Result<Vec<u8>, RunError> {
-        let (width, height) = self.size(PNG_ZOOM);
-        let (mut pixels, mut file) = (vec![0; 3 * width as usize * height as usize], Vec::new());
-        let backend =
-            WithFont::new(BitMapBackend::with_buffer(&mut pixels, (width, height)), Glyphs::AsPixels)?;
-        self.draw(&backend.into_drawing_area(), PNG_ZOOM).map_err(broken)?;
-        let mut encoder = png::Encoder::new(&mut file, width, height);
-        encoder.set_color(png::ColorType::Rgb);
-        // Flat areas compress well without a filter, and choosing one takes most of the time.
-        encoder.set_filter(png::Filter::NoFilter);
-        let mut writer = encoder.write_header().map_err(broken)?;
-        writer.write_image_data(&pixels).and_then(|()| writer.finish()).map_err(broken)?;
-        Ok(file)
     }
 }
 
@@ -121,8 +96,8 @@ mod tests {
     use super::*;
 
     fn svg(points: &[(f64, f64)]) -> String {
-        let series = ["plain", "TLS"].map(|name| Series::new(name, Kind::Values, points.to_vec())).into();
-        Chart { title: "a < b & c".to_owned(), x: Axis::Log("leases"), y: Axis::Linear("ms"), series }
+        let series = ["plain", "TLS"].map(|name| Series::new(name, Kind::Line, points.to_vec())).into();
+        Chart { title: "a < b & c".to_owned(), x: Axis::Latency("time"), y: Axis::Linear("ms"), series }
             .svg()
             .unwrap()
     }

@@ -193,6 +193,6 @@ fn machine() -> String {
     let info = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let model = model.map_or(std::env::consts::ARCH, |(_, model)| model);
-    let setting = crate::bench::Environment::unknown();
+    let setting = crate::servers::environment::Environment::unknown();
     format!("{} processors ({model}), {} build", setting.processors, setting.build)
 }

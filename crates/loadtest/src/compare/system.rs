@@ -4,10 +4,10 @@ use clap::ValueEnum;
 use serde::{Serialize, Serializer};
 
 use crate::RunError;
-use crate::bench::ServerOptions;
-use crate::bench::servers::Servers;
 use crate::etcd::servers as etcd;
 use crate::postgres::{Database, Store};
+use crate::servers::Servers;
+use crate::servers::deployment::ServerOptions;
 use crate::target::Contender;
 
 /// A service in one configuration.

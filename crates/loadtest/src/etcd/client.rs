@@ -26,12 +26,12 @@ const PAGE_KEYS: i64 = 10_000;
 
 /// A connection. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Client {
+pub struct Client {
     grpc: Grpc<Channel>,
 }
 
 /// The outcome of a claim.
-pub(crate) enum ClaimOutcome {
+pub enum ClaimOutcome {
     /// The key was created with this lease id.
     Created(i64),
     /// The key already existed at this revision.
@@ -43,7 +43,7 @@ impl Client {
     ///
     /// # Errors
     /// The connection failed.
-    pub(crate) async fn connect(url: &str) -> Result<Client, String> {
+    pub async fn connect(url: &str) -> Result<Client, String> {
         let endpoint = Endpoint::from_shared(url.to_owned()).map_err(|error| error.to_string())?;
         let channel = endpoint.tcp_nodelay(true).connect().await.map_err(|error| chain(&error))?;
         Ok(Client { grpc: Grpc::new(channel) })
@@ -51,7 +51,7 @@ impl Client {
 
     /// Creates a lease, and creates the key with it. If the key already exists, revokes the new
     /// lease.
-    pub(crate) async fn claim(&mut self, key: &str, value: &str, ttl_s: i64) -> Result<ClaimOutcome, Status> {
+    pub async fn claim(&mut self, key: &str, value: &str, ttl_s: i64) -> Result<ClaimOutcome, Status> {
         let id = self.grant(ttl_s).await?;
         let Some(revision) = self.create(&[(key.to_owned(), id)], value).await? else {
             return Ok(ClaimOutcome::Created(id));
@@ -62,7 +62,7 @@ impl Client {
     }
 
     /// Creates a lease, and returns its id.
-    pub(crate) async fn grant(&mut self, ttl_s: i64) -> Result<i64, Status> {
+    pub async fn grant(&mut self, ttl_s: i64) -> Result<i64, Status> {
         let grant = LeaseGrantRequest { ttl: ttl_s, id: 0 };
         let granted: LeaseGrantResponse = self.call("/etcdserverpb.Lease/LeaseGrant", grant).await?;
         if granted.error.is_empty() { Ok(granted.id) } else { Err(Status::unknown(granted.error)) }
@@ -70,11 +70,7 @@ impl Client {
 
     /// Creates keys with the given lease ids, in one transaction. If a key exists, creates none and
     /// returns the revision of that conflict.
-    pub(crate) async fn create(
-        &mut self,
-        keys: &[(String, i64)],
-        value: &str,
-    ) -> Result<Option<i64>, Status> {
+    pub async fn create(&mut self, keys: &[(String, i64)], value: &str) -> Result<Option<i64>, Status> {
         let mut txn = TxnRequest::default();
         for (key, lease) in keys {
             let key = key.as_bytes();
@@ -99,13 +95,13 @@ impl Client {
     }
 
     /// This member's Raft term, and whether it considers itself the leader.
-    pub(crate) async fn term_and_leads(&mut self) -> Result<(u64, bool), Status> {
+    pub async fn term_and_leads(&mut self) -> Result<(u64, bool), Status> {
         let status: StatusResponse = self.call("/etcdserverpb.Maintenance/Status", StatusRequest {}).await?;
         Ok((status.raft_term, status.header.is_some_and(|header| header.member_id == status.leader)))
     }
 
     /// Returns the key's lease id, if any, and the revision of the read.
-    pub(crate) async fn holder_of(&mut self, key: &str) -> Result<(Option<i64>, i64), Status> {
+    pub async fn holder_of(&mut self, key: &str) -> Result<(Option<i64>, i64), Status> {
         let range = RangeRequest { key: key.into(), ..RangeRequest::default() };
         let response: RangeResponse = self.call("/etcdserverpb.KV/Range", range).await?;
         let revision = response.header.map_or(0, |header| header.revision);
@@ -113,7 +109,7 @@ impl Client {
     }
 
     /// Lists the keys under `prefix`, with their lease ids.
-    pub(crate) async fn keys(&mut self, prefix: &str) -> Result<Vec<(String, i64)>, Status> {
+    pub async fn keys(&mut self, prefix: &str) -> Result<Vec<(String, i64)>, Status> {
         let mut found: Vec<(String, i64)> = Vec::new();
         let mut key: Vec<u8> = prefix.into();
         loop {
@@ -132,7 +128,7 @@ impl Client {
     }
 
     /// Opens the stream on which leases are kept alive.
-    pub(crate) async fn keep_alive(&mut self) -> Result<KeepAlive, Status> {
+    pub async fn keep_alive(&mut self) -> Result<KeepAlive, Status> {
         let (request, mut pending) = unbounded_channel();
         let requests = stream::poll_fn(move |cx| pending.poll_recv(cx));
         self.ready().await?;
@@ -147,17 +143,8 @@ impl Client {
     }
 
     /// Waits until the key is deleted at or after `start_revision`.
-    pub(crate) async fn until_deleted(&mut self, key: &str, start_revision: i64) -> Result<(), Status> {
+    pub async fn until_deleted(&mut self, key: &str, start_revision: i64) -> Result<(), Status> {
         self.watch(key, Vec::new(), start_revision).await?.next().await.map(drop)
-    }
-
-    /// Watches for deletions of keys under `prefix`, at or after `start_revision`.
-    pub(crate) async fn deletions_under(
-        &mut self,
-        prefix: &str,
-        start_revision: i64,
-    ) -> Result<Deletions, Status> {
-        self.watch(prefix, end_of(prefix), start_revision).await
     }
 
     async fn watch(
@@ -198,11 +185,11 @@ impl Client {
 
 /// The stream on which leases are kept alive. Clones share it.
 #[derive(Clone)]
-pub(crate) struct KeepAlive(Rc<Pipeline<LeaseKeepAliveRequest, Streaming<LeaseKeepAliveResponse>>>);
+pub struct KeepAlive(Rc<Pipeline<LeaseKeepAliveRequest, Streaming<LeaseKeepAliveResponse>>>);
 
 impl KeepAlive {
     /// Renews a lease for its ttl. Returns false if the lease no longer exists.
-    pub(crate) async fn extend(&self, id: i64) -> Result<bool, Status> {
+    pub async fn extend(&self, id: i64) -> Result<bool, Status> {
         let gone = || Status::unavailable("the stream of keep-alives ended");
         let mut responses = self.0.send(LeaseKeepAliveRequest { id }).await.ok_or_else(gone)?;
         let response = responses.message().await?.ok_or_else(gone)?;

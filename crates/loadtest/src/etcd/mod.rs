@@ -1,4 +1,4 @@
 //! etcd, for comparison: a temporary cluster and a minimal client.
 
-pub(crate) mod client;
-pub(crate) mod servers;
+pub mod client;
+pub mod servers;

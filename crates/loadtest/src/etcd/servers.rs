@@ -12,21 +12,22 @@ use crate::RunError;
 use crate::installed::{self, ServerProcess};
 
 /// The default server program.
-pub(crate) const PROGRAM: &str = "etcd";
-pub(crate) const MEMBERS: usize = 3;
+pub const PROGRAM: &str = "etcd";
+/// The size of the cluster.
+pub const MEMBERS: usize = 3;
 
 /// Returns the name and version of the software, and the number of members.
 ///
 /// # Errors
 /// It is not installed.
-pub(crate) fn version(program: &str) -> Result<String, RunError> {
+pub fn version(program: &str) -> Result<String, RunError> {
     let (_, version) = installed::version(program, "etcd-server", "etcd Version:")?;
     Ok(format!("etcd {version} x{MEMBERS}"))
 }
 
 /// The command of member number `at` of a new cluster. The member listens at the URLs `client` and
 /// `peer`. The members reach each other at the URLs in `advertised`.
-pub(crate) fn command(
+pub fn command(
     program: &str,
     at: usize,
     data: &Path,
@@ -47,10 +48,11 @@ pub(crate) fn command(
 
 /// Where a member of etcd or of Tenure serves etcd's API.
 #[derive(Clone, Debug)]
-pub(crate) struct EtcdPort {
-    pub(crate) url: String,
+pub struct EtcdPort {
+    /// The port's URL.
+    pub url: String,
     /// The member's process.
-    pub(crate) pid: u32,
+    pub pid: u32,
 }
 
 /// Asks the members in turn, and returns the first one that reports that it leads.
@@ -65,10 +67,10 @@ pub(crate) async fn find_leader(ports: &[EtcdPort]) -> Option<&EtcdPort> {
 }
 
 /// The etcd processes. Dropping this kills them.
-pub(crate) struct EtcdCluster {
+pub struct EtcdCluster {
     members: Vec<ServerProcess>,
     /// The client URL of each member.
-    pub(crate) urls: Vec<String>,
+    pub urls: Vec<String>,
     _folder: TempDir,
 }
 
@@ -77,7 +79,7 @@ impl EtcdCluster {
     ///
     /// # Errors
     /// A member cannot be started, or does not serve within a minute.
-    pub(crate) fn start(program: &str) -> Result<EtcdCluster, RunError> {
+    pub fn start(program: &str) -> Result<EtcdCluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-etcd-")?;
         let ports = (0..2 * MEMBERS).map(|_| installed::reserve_port()).collect::<io::Result<Vec<_>>>()?;
         let mut urls: Vec<_> = ports.iter().map(|(_, port)| format!("http://127.0.0.1:{port}")).collect();
@@ -95,7 +97,7 @@ impl EtcdCluster {
     }
 
     /// The members' process ids.
-    pub(crate) fn pids(&self) -> Vec<u32> {
+    pub fn pids(&self) -> Vec<u32> {
         self.members.iter().map(ServerProcess::pid).collect()
     }
 
@@ -105,7 +107,7 @@ impl EtcdCluster {
     }
 
     /// Waits for a leader, and returns its client URL.
-    pub(crate) fn leader(&mut self) -> Result<String, RunError> {
+    pub fn leader(&mut self) -> Result<String, RunError> {
         let ports = self.ports();
         self.members[0].wait_until("etcd's leader", async || Some(find_leader(&ports).await?.url.clone()))
     }

@@ -69,14 +69,12 @@ pub fn figures(runs: &[Timeline], annotations: &Annotations) -> Vec<(&'static st
     all.into_iter().filter(|(_, chart)| !chart.is_empty()).collect()
 }
 
-/// Writes each figure to `folder` as SVG and PNG, and returns the paths.
+/// Writes each figure to `folder` as SVG, and returns the paths.
 ///
 /// # Errors
 /// A file cannot be written.
 pub fn save(figures: &[(&str, Chart)], folder: &Path) -> Result<Vec<PathBuf>, RunError> {
-    let files = figures.iter().flat_map(|(name, chart)| {
-        ["svg", "png"].map(|format| (folder.join(name).with_extension(format), chart))
-    });
+    let files = figures.iter().map(|(name, chart)| (folder.join(name).with_extension("svg"), chart));
     files.map(|(path, chart)| chart.save(&path).map(|()| path)).collect()
 }
 

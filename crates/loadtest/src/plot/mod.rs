@@ -8,7 +8,6 @@
 
 mod figures;
 mod log;
-mod restarts;
 
 use serde::{Deserialize, Serialize};
 

@@ -1,11 +1,12 @@
 //! The PostgreSQL database of a run, for Tenure's store or for the comparator in [`rows`].
 
-pub(crate) mod rows;
+pub mod rows;
+pub mod temporary;
 
 use std::str::FromStr;
 
-use database::temporary::Server;
 use database::{InvalidUrl, Url};
+use temporary::Server;
 
 use crate::{RunError, broken, clock, on_one_thread};
 
@@ -28,8 +29,9 @@ impl FromStr for Store {
 }
 
 /// A running database. Dropping this removes a temporary server or schema.
-pub(crate) struct Database {
-    pub(crate) url: Url,
+pub struct Database {
+    /// Where clients connect.
+    pub url: Url,
     /// The temporary server, if any.
     server: Option<Server>,
     /// Whether the URL's schema exists only for this run.
@@ -60,7 +62,7 @@ impl Database {
     }
 
     /// The postmaster of a temporary server.
-    pub(crate) fn pid(&self) -> Option<u32> {
+    pub fn pid(&self) -> Option<u32> {
         self.server.as_ref().map(Server::pid)
     }
 

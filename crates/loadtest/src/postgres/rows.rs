@@ -21,7 +21,7 @@ use crate::{RunError, broken};
 
 /// The default number of connections of all holders together. Many concurrent commits share one
 /// disk sync, and this number fits into PostgreSQL's default of 100 `max_connections`.
-pub(crate) const POOL: usize = 64;
+pub const POOL: usize = 64;
 
 const TABLE: &str = "
     CREATE SEQUENCE {schema}.tokens;
@@ -62,19 +62,19 @@ enum Query {
 }
 
 /// Creates the table in a scratch schema.
-pub(crate) fn create(store: &Store) -> Result<Database, RunError> {
+pub fn create(store: &Store) -> Result<Database, RunError> {
     let database = Database::scratch(store)?;
     database.execute(&TABLE.replace("{schema}", database.url.schema()))?;
     Ok(database)
 }
 
 /// Describes the comparator in a report.
-pub(crate) fn version(database: &Database, pool: usize) -> Result<String, RunError> {
+pub fn version(database: &Database, pool: usize) -> Result<String, RunError> {
     Ok(format!("rows in {}, pool of {pool}", database.version()?))
 }
 
 /// A connection pool for the holders of one thread. Each connection runs one statement at a time.
-pub(crate) struct Pool {
+pub struct Pool {
     url: Url,
     /// One permit for each connection. Callers are served in order.
     permits: Semaphore,
@@ -83,23 +83,18 @@ pub(crate) struct Pool {
 
 impl Pool {
     /// Opens all connections now, so that no measured call pays for one.
-    pub(crate) async fn open(url: &Url, size: usize) -> Result<Pool, RunError> {
+    pub async fn open(url: &Url, size: usize) -> Result<Pool, RunError> {
         let idle = RefCell::new(try_join_all((0..size).map(|_| connect(url))).await?);
         Ok(Pool { url: url.clone(), permits: Semaphore::new(size), idle })
     }
 
     /// Returns the new token, or `None` if the lease is held.
-    pub(crate) async fn claim(
-        &self,
-        name: &str,
-        holder: &str,
-        ttl: Duration,
-    ) -> Result<Option<u64>, RunError> {
+    pub async fn claim(&self, name: &str, holder: &str, ttl: Duration) -> Result<Option<u64>, RunError> {
         Ok(self.query(Query::Claim, &[&name, &holder, &ttl.as_secs_f64()]).await?.first().map(token))
     }
 
     /// Returns false if the grant has ended.
-    pub(crate) async fn extend(&self, name: &str, token: u64, ttl: Duration) -> Result<bool, RunError> {
+    pub async fn extend(&self, name: &str, token: u64, ttl: Duration) -> Result<bool, RunError> {
         Ok(!self.query(Query::Extend, &[&name, &token.cast_signed(), &ttl.as_secs_f64()]).await?.is_empty())
     }
 
@@ -113,7 +108,7 @@ impl Pool {
     }
 
     /// Lists the held leases under `prefix`, with their tokens.
-    pub(crate) async fn list(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
+    pub async fn list(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
         Ok(self
             .query(Query::Held, &[&prefix])
             .await?

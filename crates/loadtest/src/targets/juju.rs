@@ -29,7 +29,7 @@ const LOGINS: u32 = 5;
 const LOGIN_PAUSE: Duration = Duration::from_secs(1);
 
 /// Opens the connections of one worker.
-pub(crate) struct Juju {
+pub struct Juju {
     endpoints: Vec<Endpoint>,
     login: Login,
     /// An invalid CA file is reported when connecting.
@@ -143,11 +143,7 @@ fn until(sent: Nanos, ttl_ms: u64) -> Nanos {
 }
 
 /// Connects to a model's API, with TLS if the endpoint asks for it.
-pub(crate) async fn connect(
-    endpoint: &Endpoint,
-    tls: &TlsConnector,
-    model: &str,
-) -> Result<Connection, String> {
+pub async fn connect(endpoint: &Endpoint, tls: &TlsConnector, model: &str) -> Result<Connection, String> {
     Connection::open(endpoint.host(), endpoint.port(), endpoint.is_tls().then_some(tls), model).await
 }
 

@@ -1,6 +1,6 @@
 //! The implementations of [`Target`](crate::target::Target).
 
-pub(crate) mod etcd;
-pub(crate) mod juju;
-pub(crate) mod rows;
-pub(crate) mod session;
+pub mod etcd;
+pub mod juju;
+pub mod rows;
+pub mod session;

@@ -4,5 +4,4 @@
 pub(crate) mod admission;
 pub(crate) mod batch;
 pub(crate) mod batch_delay;
-pub(crate) mod command_size;
 pub(crate) mod frame_answers;

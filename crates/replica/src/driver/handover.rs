@@ -23,7 +23,7 @@ use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::ResponseFuture;
-use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request, places};
 use crate::queue::Place;
 
 /// The timeout of a handover. A member that hangs delays a stop by this much.
@@ -119,7 +119,12 @@ impl<E: Engine> Driver<E> {
         if places.is_empty() {
             return;
         }
-        let frame = encode_request(&PeerRequest::Handover(places));
+        let version = self.shared.state().table.settings().cluster_version;
+        let frame = encode_request(&if version >= lease::HANDOVER_MESSAGE_SINCE {
+            PeerRequest::Handover(places)
+        } else {
+            PeerRequest::Sync(places::as_sync(&places))
+        });
         for member in members {
             let response = self.engine.ask(*member, frame.clone(), TIMEOUT);
             self.handovers.in_flight.push((self.leadership.term, response));

@@ -16,8 +16,7 @@ use lease::{BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Key, RevokeWhen, SWEEP_MAX, Ta
 
 use super::Driver;
 use super::admit::first_claim_ttl;
-use crate::batching::batch::{GrantPlacement, Origin, PendingCommand, SealedBatch};
-use crate::batching::command_size::size_of_command;
+use crate::batching::batch::{GrantPlacement, Origin, PendingCommand, SealedBatch, size_of_command};
 use crate::clock::{Mono, TICK};
 use crate::engine::Engine;
 use crate::queue::{Queue, names_successor};

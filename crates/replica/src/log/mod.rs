@@ -39,7 +39,6 @@ pub mod format;
 mod log_state;
 mod log_thread;
 mod memory;
-mod open;
 mod options;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
@@ -67,10 +66,39 @@ pub use format::Identity;
 pub use log_state::InvalidRecord;
 pub use log_thread::{ElapsedFn, Log, OnFatal, Pump, Step};
 pub use memory::{DiskOperation, Hook, MemoryDisk, SECTOR_BYTES, UnsyncedChange};
-pub use open::{open, read};
 pub use options::{
     ExpectedContents, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
 pub use record::{AppendCallback, Entry, Job, Location, LogId, Payload, Record, Vote};
 pub use replay::LogContents;
+use std::sync::Arc;
 pub use writer::{WriteOutcome, Writer};
+
+use reader::LogReader;
+use repair::repair;
+
+// Opens a log in two phases: `reader` validates all segments, and only then `repair` changes
+// files.
+
+/// Opens or creates the log in a folder. Validates all segments before it changes anything. On
+/// success, the log's tail and the folder are synced.
+pub fn open(
+    disk: Arc<dyn Disk>,
+    identity: Identity,
+    options: Options,
+) -> Result<(LogContents, Writer), OpenError> {
+    let reader = LogReader::new(disk, identity, options)?.read()?;
+    let cut = reader.validate()?;
+    repair(reader, cut)
+}
+
+/// Returns the contents that [`open`] would, without changing the folder.
+///
+/// # Errors
+/// The same as for [`open`].
+pub fn read(disk: Arc<dyn Disk>, identity: Identity, options: Options) -> Result<LogContents, OpenError> {
+    let reader = LogReader::new(disk, identity, options)?.read()?;
+    let cut = reader.validate()?;
+    let entry_reader = reader.entry_reader();
+    Ok(reader.replay.finish(cut, entry_reader))
+}

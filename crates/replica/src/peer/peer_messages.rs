@@ -11,6 +11,8 @@
 //!          21 data lost  index u64: the receiver lacks entries it acknowledged up to here; answered like 20
 //!          23 version    no body: requests the highest supported cluster version
 //!          24 members    credential u64 │ as 19
+//!          25 handover   count u32, each: ticket │ retention u64 ns │ awaited u8 │ length u32 │ claim as in change 1
+//!                        │ pool?: slots u32, waits u8; answered like 18
 //! response 16 answers    count u32, each: length u32 │ answer
 //!          17 read index index u64? : absent if the member does not lead
 //!          18 sync       known u8 │ session, next change, first update u64 │ count u32, each an update
@@ -40,20 +42,15 @@
 //! ```
 //!
 //! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
-//! `places.rs` fits two more messages into the sync request.
+//! `places.rs` has the encodings of absent waiters.
 
 mod answers;
-mod grant_identity;
 mod members;
-mod places;
+pub(crate) mod places;
 mod waiters;
 
 use lease::batches::Request;
-use lease::{Claim, CredentialId, DecodeError, Key, Name, Ttl};
-
-use answers::{answer, put_answer};
-use grant_identity::{expected_grant, put_expected_grant};
-use waiters::{change, put_change, put_update, update};
+use lease::{Claim, CredentialId, DecodeError, Holder, Instance, Key, Name, Ttl};
 
 use super::frame::{
     WireError, expect_end, many, new_frame, option, put_option, put_sized, put_text, put_u32, put_u64,
@@ -65,6 +62,8 @@ use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::queue::{Absence, Place, Ticket};
 use crate::request::{GrantIdentity, PoolRequest, TransferPolicy};
 use crate::response::Answer;
+use answers::{answer, put_answer};
+use waiters::{change, place, put_change, put_place, put_update, update};
 
 /// A request to another member, usually the leader.
 #[derive(Clone, Debug, PartialEq)]
@@ -186,6 +185,7 @@ const LOST: u8 = 21;
 const REMOVED: u8 = 22;
 const VERSION: u8 = 23;
 const MEMBERS_WITH_CREDENTIAL: u8 = 24;
+const HANDOVER: u8 = 25;
 
 impl PeerRequest {
     pub(crate) fn put(&self, to: &mut Vec<u8>) {
@@ -218,7 +218,11 @@ impl PeerRequest {
                 put_u32(request.changes.len(), to);
                 request.changes.iter().for_each(|change| put_change(change, to));
             }
-            PeerRequest::Handover(places) => PeerRequest::Sync(places::as_sync(places)).put(to),
+            PeerRequest::Handover(places) => {
+                to.push(HANDOVER);
+                put_u32(places.len(), to);
+                places.iter().for_each(|place| put_place(place, to));
+            }
             PeerRequest::Members(change, credential, deadline) => {
                 to.push(if credential.is_some() { MEMBERS_WITH_CREDENTIAL } else { MEMBERS });
                 put_credential(*credential, to);
@@ -239,7 +243,8 @@ impl PeerRequest {
         Ok(Some(match kind {
             COMMANDS => PeerRequest::Commands(many(from, forwarded)?),
             INDEX => PeerRequest::ReadIndex,
-            SYNC => places::sync_or_handover(SyncRequest {
+            HANDOVER => PeerRequest::Handover(many(from, place)?),
+            SYNC => PeerRequest::Sync(SyncRequest {
                 member: from.u64()?,
                 incarnation: from.u64()?,
                 registration: from.u32()?,
@@ -426,3 +431,30 @@ fn key(from: &mut Reader<'_>) -> Result<Key, DecodeError> {
 
 #[cfg(test)]
 pub(crate) mod tests;
+
+fn put_expected_grant(expected_grant: Option<&GrantIdentity>, to: &mut Vec<u8>) {
+    let Some(GrantIdentity { key, instance, holder }) = expected_grant else { return to.push(0) };
+    // A holder is sent only once the cluster version supports credentials, so every member can
+    // decode it.
+    to.push(1 + u8::from(instance.is_some()) + 2 * u8::from(holder.is_some()));
+    put_key(key, to);
+    if let Some(instance) = instance {
+        put_u64(instance.0, to);
+    }
+    if let Some(holder) = holder {
+        put_text(holder.as_str(), to);
+    }
+}
+
+fn expected_grant(from: &mut Reader<'_>) -> Result<Option<GrantIdentity>, DecodeError> {
+    let kind = match from.u8()? {
+        0 => return Ok(None),
+        kind @ 1..=4 => kind,
+        _ => return Err(from.damaged()),
+    };
+    Ok(Some(GrantIdentity {
+        key: key(from)?,
+        instance: if kind % 2 == 0 { Some(Instance(from.u64()?)) } else { None },
+        holder: if kind > 2 { Some(text(from, Holder::parse)?) } else { None },
+    }))
+}

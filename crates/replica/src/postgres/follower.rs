@@ -7,24 +7,29 @@
 //!    the log lacks the last applied entry
 //! ```
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{Either, select};
 use lease::Ttl;
 use openraft_rt::AsyncRuntime;
 
 use super::body::{Body, Content};
-use super::context::{Context, within};
-use super::database::{AppendOutcome, Entry, EntryId, FOLLOW_ENTRIES_MAX};
+use super::context::{Context, timed_out, within};
+use super::database::{
+    Append, AppendOutcome, DatabaseError, DatabaseErrorKind, Entry, EntryId, FOLLOW_ENTRIES_MAX,
+};
 use super::election::{ELECTION_TIMEOUT, Election};
 use super::error::StoreError;
 use super::machine::Machine;
 use super::pipeline::HEARTBEAT_INTERVAL;
 use super::snapshots::{self, SnapshotSchedule};
 use super::unsettled::UnsettledBatches;
-use super::{candidate, leader, registry};
+use super::{leader, registry};
 use crate::World;
 use crate::clock::{Mono, duration};
+use crate::timing::Stopwatch;
 
 /// The interval between polls while no client waits, and after an error.
 const POLL_INTERVAL: Ttl = Ttl::from_millis(100);
@@ -280,7 +285,7 @@ impl<W: World> Follower<W> {
             return Ok(());
         };
         let (id, bytes) = (append.id(), append.body.len());
-        let outcome = candidate::append_first_entry::<W::Runtime>(&self.context, append).await;
+        let outcome = append_first_entry::<W::Runtime>(&self.context, append).await;
         // The server that begins the first term creates the cluster.
         if self.machine.tip.body.is_none() && !matches!(outcome, Ok(AppendOutcome::Rejected)) {
             self.context.shared.state().begin_cluster::<W>(W::first_cluster_version());
@@ -331,6 +336,60 @@ fn discontinuity(last: EntryId, page: &[Entry]) -> Option<Discontinuity> {
 /// primary's log.
 fn is_other_history(applied: EntryId, snapshot: EntryId) -> bool {
     snapshot.index >= applied.index && snapshot.term < applied.term
+}
+
+// Appends a term's first entry, and waits for its commit.
+//
+// The timeout grows with the write time, up to half a minute. Two rules keep a candidate from
+// waiting that long without need. Like a leader, it counts only the time in which it runs, and it
+// ends a session whose connection hangs.
+
+/// Runs `append`, and records its write time. After an error, the entry may still be committed.
+pub(super) async fn append_first_entry<R: AsyncRuntime>(
+    context: &Context,
+    append: Append,
+) -> Result<AppendOutcome, DatabaseError> {
+    let timing = &context.shared.timing;
+    let timeout = timing.write_timeout(context.statement_timeout());
+    let now = || Duration::from_nanos(context.now().0);
+    let (mut stopwatch, mut waited) = (Stopwatch::new(now()), Duration::ZERO);
+    let unblocked = pin!(end_hung_session::<R>(context));
+    let mut attempt = select(context.database.append(append), unblocked);
+    while waited < timeout {
+        let result = R::timeout(Stopwatch::INTERVAL, &mut attempt).await;
+        waited += stopwatch.lap(now());
+        match result {
+            Ok(Either::Left((outcome, _))) => {
+                if outcome == Ok(AppendOutcome::Committed) {
+                    timing.record_write(waited);
+                }
+                return outcome;
+            }
+            Ok(Either::Right((error, _))) => return Err(error),
+            Err(_) => {}
+        }
+    }
+    // This gives the next attempt more time.
+    timing.record_write(waited);
+    Err(timed_out(timeout))
+}
+
+/// Returns once it has ended a session that blocked the log. Another candidate would end that
+/// session after its lock timeout, but this server may be the only one.
+async fn end_hung_session<R: AsyncRuntime>(context: &Context) -> DatabaseError {
+    loop {
+        R::sleep(context.shared.timing.slowdown().stretch(duration(ELECTION_TIMEOUT))).await;
+        lease::planted!(WriterNotUnblocked => continue);
+        match within::<R, _>(context.statement_timeout(), context.database.unblock()).await {
+            Ok(0) => {}
+            Ok(sessions) => {
+                tracing::warn!(sessions, "ended database sessions that blocked the log");
+                let message = "a connection hung during a commit: check the network".to_owned();
+                return DatabaseError { kind: DatabaseErrorKind::Connection, message };
+            }
+            Err(error) => context.report(&error.into()),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@
 //! | `engine`, `context` | the driver's interface, and the data that it shares with the tasks |
 //! | `follower`, `leader` | the log task in its two roles |
 //! | `election` | decides when to begin a term, and which |
-//! | `candidate` | waits for the commit of a term's first entry |
 //! | `pipeline`, `unsettled` | decide what to append, and what may be acknowledged |
 //! | `commit_wait` | decides how long a leader waits for a commit |
 //! | `isolation` | decides when a leader that nothing reaches hands over |
@@ -26,7 +25,6 @@
 //! | `wire`, `peers`, `remotes`, `probe` | requests between servers, and the failure detector |
 
 mod body;
-mod candidate;
 mod commit_wait;
 mod context;
 mod database;

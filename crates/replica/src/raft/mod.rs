@@ -6,7 +6,7 @@
 //! | [`machine`] | openraft's state machine |
 //! | [`peers`], [`links`] | openraft's network, and the routes to other members |
 //! | [`bootstrap`] | gets a new member to its first vote |
-//! | [`members`], [`address_check`] | membership changes, and the check of a new address |
+//! | [`members`] | membership changes, and the check of a new address |
 //! | [`removal`] | detects this member's removal |
 //! | [`probe`] | probes the voters for the failure detector |
 //!
@@ -23,7 +23,6 @@
 //! * The timeouts count on a [`RaftClock`], which follows the environment.
 //! * Reads always use ReadIndex, because a leader lease on that clock would be unsafe.
 
-mod address_check;
 pub(crate) mod bootstrap;
 mod links;
 pub(crate) mod log;

@@ -11,12 +11,11 @@ use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use auth::identity::{SIDECAR_TOKEN, Secret};
 use input::access::AccessFile;
+use member::config::Sidecar;
 use nix::unistd::geteuid;
-
-use crate::config::Sidecar;
-use crate::identity::{SIDECAR_TOKEN, Secret};
-use crate::os::files;
+use os::files;
 
 const SETGID: u32 = 0o2000;
 

@@ -12,16 +12,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use member::config::{BackupSchedule, Config};
+use member::setup::settings::{SAVED_EXTENSION, SavedSettings};
+use os::clock::wall_seconds;
+use os::files;
 use replica::FrozenState;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
-use crate::config::{BackupSchedule, Config};
 use crate::metrics::BackupState;
-use crate::os::clock::wall_seconds;
-use crate::os::{files, upkeep};
 use crate::service::Service;
-use crate::setup::settings::{SAVED_EXTENSION, SavedSettings};
 
 /// The longest time between two looks at the folder, and so between retries.
 const CHECK_EVERY: Duration = Duration::from_secs(60);
@@ -107,7 +107,7 @@ async fn has_tokens(service: &Service, digest: Option<String>) -> bool {
 
 async fn catch_up(service: &Service) {
     while service.barrier().await.is_err() {
-        upkeep::due().await;
+        os::due().await;
     }
 }
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::config::Config;
-use crate::setup::init::Renewer;
-use crate::tls::{self, ClientPort, PeerConfigs, Reload, ReloadingCert, Role, TlsError};
+use auth::tls::{self, ClientPort, PeerConfigs, Reload, ReloadingCert, Role, TlsError};
+use member::config::Config;
+use member::setup::init::Renewer;
 
 const RELOAD_EVERY: Duration = Duration::from_secs(60);
 const WARN_EVERY: Duration = Duration::from_hours(24);

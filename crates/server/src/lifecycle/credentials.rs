@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{Credential, DEADLINE_DEFAULT};
+use member::config::FirstToken;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
-use crate::config::FirstToken;
 use crate::protocols::{GoAway, RouterState};
 use crate::service::{CallResult, CredentialChange, Service};
 
@@ -25,7 +25,7 @@ const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<FirstToken>) {
     if let Some(first) = first {
         let (cluster, _) = protocols.service.identity();
-        let created_ms = Some(crate::os::clock::wall_millis());
+        let created_ms = Some(os::clock::wall_millis());
         let credential = Credential { created_ms, ..first.credential(cluster) };
         let wanted = CredentialChange::First(first.id, Box::new(credential));
         protocols.service.set_pending_first_token(Some(wanted.clone()));
@@ -46,7 +46,7 @@ async fn refresh(protocols: RouterState) {
             protocols.sessions.end_where(&GoAway::Unauthenticated, |caller| !access.is_authenticated(caller));
         }
         access.audit_omitted();
-        crate::os::upkeep::due().await;
+        os::due().await;
     }
 }
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use database::Projection;
+use member::config::Config;
 use replica::Handle;
 use tokio::runtime::Runtime;
 
-use crate::config::Config;
 use crate::service::Service;
 
 /// Spawns the projection into the store or the mirror, if there is one. It writes only while this

@@ -4,7 +4,6 @@
 pub(crate) mod access_file;
 mod backups;
 mod certificates;
-pub(crate) mod client_threads;
 pub(crate) mod credentials;
 pub(crate) mod leaseholders;
 mod problems;

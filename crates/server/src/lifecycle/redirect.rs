@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use replica::Handle;
 
-use crate::os::upkeep;
 use crate::protocols::{self, GoAway, RouterState};
 
 /// The go-away reason of a partitioned member.
@@ -20,7 +19,7 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState, replica: Ha
     loop {
         tokio::select! {
             () = replica.health_changed() => {}
-            () = upkeep::due() => {}
+            () = os::due() => {}
         }
         if protocols.service.is_stopping() {
             return;

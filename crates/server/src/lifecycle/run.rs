@@ -11,6 +11,17 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use auth::bindings::Bindings;
+use auth::identity::{AccessControl, Audit, LocalIdentities};
+use auth::tls::{HandshakeCounters, Reload, TicketKeys};
+use member::config::{Config, Throttle};
+use member::connection_limit::{self as admission, ConcurrencyLimit};
+use member::data::DataFolder;
+use member::error::ServeError;
+use member::setup::init::endpoint_of;
+use member::store::Store;
+use member::store::replica_thread::ReplicaThread;
+use os::clock::wall_millis;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -18,26 +29,15 @@ use tokio::sync::watch;
 use super::certificates::{Certificates, keep_current};
 use super::redirect::redirect_while_unhealthy;
 use super::{access_file, backups, credentials, leaseholders, problems};
-use crate::bindings::Bindings;
-use crate::config::{Config, Throttle};
-use crate::connection_limit::{self as admission, ConcurrencyLimit};
-use crate::data::DataFolder;
-use crate::error::ServeError;
-use crate::identity::{AccessControl, Audit, LocalIdentities};
 use crate::lease_log::{BOUNDS, LeaseLog};
 use crate::loss_log::LossLog;
 use crate::metrics::{BackupState, DiskProbe, Resources};
-use crate::os::clock::wall_millis;
 use crate::protocols::juju::{JujuState, Listeners};
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
 use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
 use crate::service::{InvitationService, KeyExchange, Monitor, Service, UpgradePolicy};
-use crate::setup::init::endpoint_of;
-use crate::store::Store;
-use crate::store::replica_thread::ReplicaThread;
-use crate::tls::{HandshakeCounters, Reload, TicketKeys};
 
 /// Extra time after the sessions' drain period, for close frames and the last requests.
 const STOP_SLACK: Duration = Duration::from_millis(1_500);
@@ -69,7 +69,7 @@ impl Server {
     pub fn start(config: &Config) -> Result<Server, ServeError> {
         config.check_exposure()?;
         let system = |what| move |error| ServeError::System { what, error };
-        let runtime = super::client_threads::runtime().map_err(system("creating the runtime for clients"))?;
+        let runtime = super::process::runtime().map_err(system("creating the runtime for clients"))?;
         let Certificates { client: tls, peer: peer_tls, all: certificates } = Certificates::load(config)?;
         let in_runtime = runtime.enter();
         let listener = listen_for_clients(config)?;
@@ -391,8 +391,9 @@ fn times(config: &Config) -> SessionTimeouts {
 
 #[cfg(test)]
 mod tests {
+    use member::config::Flags;
+
     use super::*;
-    use crate::config::Flags;
 
     #[tokio::test]
     async fn busy_client_port_falls_back_to_a_spare_address() {

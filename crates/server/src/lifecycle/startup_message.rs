@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::Config;
+use member::config::Config;
+use member::setup::init::shell_quoted;
+
 use crate::service::Service;
-use crate::setup::init::shell_quoted;
 
 /// How often readiness is polled, before and after the notice that the member is not ready.
 const POLL_EVERY: Duration = Duration::from_millis(50);
@@ -106,9 +107,10 @@ fn examples(config: &Config, address: SocketAddr, url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use auth::tls::TlsFiles;
+    use member::config::Flags;
+
     use super::*;
-    use crate::config::Flags;
-    use crate::tls::TlsFiles;
 
     #[test]
     fn suggested_commands_fit_the_port() {

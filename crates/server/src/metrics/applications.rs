@@ -1,12 +1,12 @@
-//! The metrics of applications, elections and shards. A member's [rows](crate::activity) limit their series.
+//! The metrics of applications, elections and shards. A member's [rows](activity) limit their series.
 
 use std::time::Duration;
+
+use activity::{ApplicationActivity, TroubledShards};
 
 use super::metric::Kind::{Counter, Gauge, Histogram};
 use super::metric::{Metric, Series, Value};
 use super::sample::Sample;
-use crate::activity::ApplicationActivity;
-use crate::shards::TroubledShards;
 
 /// The most elections or pools that have a series of one metric.
 const LEASES_MAX: usize = 100;

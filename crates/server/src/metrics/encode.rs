@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use activity::BOUNDS_MS;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet, prometheus_text};
 use prometheus_client::metrics::MetricType;
@@ -12,7 +13,6 @@ use replica::metrics::BUCKET_BOUNDS;
 use super::catalog::SECTIONS;
 use super::metric::{Kind, Metric, Value};
 use super::sample::Sample;
-use crate::activity::BOUNDS_MS;
 
 /// The body of `/metrics`.
 pub(crate) fn encode(sample: Sample) -> String {

@@ -2,9 +2,8 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use auth::tls;
 use juju::introspection::History;
-
-use crate::tls;
 
 /// The history of this member's leadership. Another thread than the replica's updates it, and so
 /// can miss a very short period of leadership.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::wire::{HealthReason, LimitUsage, Severity};
 use lease::Quoted;
 
-use super::reasons::reason;
+use super::report::reason;
 use crate::problems::{Finding, ProblemCode};
 
 /// A limit is nearly full above this ratio.

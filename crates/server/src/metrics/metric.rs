@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use activity::Durations;
 use lease::Ttl;
 use replica::metrics::Distribution;
 
 use super::sample::Sample;
-use crate::activity::Durations;
 
 /// One metric family.
 pub(super) struct Metric {

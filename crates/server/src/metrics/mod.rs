@@ -1,7 +1,7 @@
 //! What a member measures, as Prometheus metrics and as the overview of the cluster.
 //!
 //! ```text
-//! replica, requests, resources, process ─▶ Sample ─┬─▶ catalog ─▶ encode ─▶ /metrics
+//! replica, requests, resources, /proc ───▶ Sample ─┬─▶ catalog ─▶ encode ─▶ /metrics
 //!                                                  └─▶ report ─▶ overview ─▶ /v1/status
 //!                                   the other members' reports ──┘
 //! ```
@@ -17,9 +17,6 @@ mod leadership;
 mod limits;
 mod metric;
 mod overview;
-mod problems;
-mod process;
-mod reasons;
 mod recent;
 mod report;
 mod requests;
@@ -33,9 +30,9 @@ pub(crate) use encode::encode;
 pub(crate) use leadership::LeadershipTracker;
 pub(crate) use limits::{full_limits, keep_fullest, limit_remedy};
 pub(crate) use overview::{Entry, QueryError, overview};
-pub(crate) use process::{Process, open_files};
 pub(crate) use recent::RecentCounters;
 pub(crate) use report::{SelfReport, expiring_certificates, histogram};
 pub(crate) use requests::RequestMetrics;
 pub(crate) use resources::{DiskProbe, Resources, file_system_usage};
 pub(crate) use sample::{BackupState, KeyspaceUsage, Sample, Store, token_expiries};
+pub(crate) use sample::{Process, open_files};

@@ -5,8 +5,7 @@ use replica::MemberView;
 use replica::metrics::BUCKET_BOUNDS;
 
 use super::limits::{is_nearly_full, keep_fullest, warning};
-use super::reasons::{MEMBER_UNHEALTHY, reason};
-use super::report::{DAY_SECONDS, SelfReport, first_token_expiry, time_left};
+use super::report::{DAY_SECONDS, MEMBER_UNHEALTHY, SelfReport, first_token_expiry, reason, time_left};
 use super::sample::{BackupState, Sample};
 use super::versions::{Program, unfinished_upgrade};
 use crate::problems::ProblemCode;

@@ -3,15 +3,14 @@
 use api::wire::{
     Code, HealthReason, LatencyHistogram, LimitUsage, MemberReport, MemberTiming, Problem, Severity,
 };
+use auth::tls::Expiry;
 use lease::Role;
+use member::peers::describe_duplicate;
 use replica::metrics::Distribution;
 use serde::{Deserialize, Serialize};
 
-use super::reasons::reason;
 use super::sample::{Sample, VERSION};
-use crate::peers::describe_duplicate;
 use crate::problems::ProblemCode;
-use crate::tls::Expiry;
 
 pub(super) const DAY_SECONDS: i64 = 24 * 60 * 60;
 /// In this last time, a CA is as urgent as a certificate.
@@ -252,4 +251,11 @@ fn audit(sample: &Sample) -> Option<HealthReason> {
 fn duplicate(sample: &Sample) -> Option<HealthReason> {
     let member = sample.replica.duplicates.iter().min_by_key(|id| **id != sample.status.member)?;
     Some(reason(Severity::Warning, ProblemCode::DuplicateMember, describe_duplicate(*member)))
+}
+
+/// This reason only counts the members that have another, so it is no problem of its own.
+pub(super) const MEMBER_UNHEALTHY: &str = "member_unhealthy";
+
+pub(super) fn reason(severity: Severity, code: ProblemCode, message: impl Into<String>) -> HealthReason {
+    HealthReason { code: code.as_str().to_owned(), severity, message: message.into() }
 }

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use api::wire::DiskUsage;
+use auth::tls::{HandshakeCounters, Reload};
+use member::connection_limit::ConcurrencyLimit;
 use tokio::sync::watch;
 
 use super::sample::BackupState;
-use crate::connection_limit::ConcurrencyLimit;
-use crate::tls::{HandshakeCounters, Reload};
 
 /// How long a reading of the disk may take before the previous one is used.
 const PROBE_WITHIN: Duration = Duration::from_millis(250);

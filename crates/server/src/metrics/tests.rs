@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use api::wire::{DiskUsage, LimitUsage, Severity};
+use auth::tls::Expiry;
 use lease::{Role, Ttl};
 use replica::{MemberView, Status};
 
@@ -10,7 +11,6 @@ use super::catalog::SECTIONS;
 use super::report::DAY_SECONDS;
 use super::*;
 use crate::problems::ProblemCode;
-use crate::tls::Expiry;
 
 fn view(id: u64) -> MemberView {
     let (address, heard_ago) = (String::new(), Some(Ttl::ZERO));
@@ -62,28 +62,24 @@ fn job_metrics_escape_names() {
 }
 
 /// An application that has every metric, and an unstable election.
-fn one_application() -> crate::ActivityReport {
-    let activity = crate::activity::Activity::default();
+fn one_application() -> activity::ActivityReport {
+    let activity = activity::Activity::default();
     let application = activity.rows.of(Some("n".into()), "a\"b\\c".into(), 0);
-    application.record_call(crate::activity::CallKind::Claim, true, 0);
+    application.record_call(activity::CallKind::Claim, true, 0);
     application.record_denial(api::wire::Code::Forbidden, "no", None, 0);
     application.connect("tenure/0.1.4", 0);
     let mut report = activity.report(&Default::default(), 0);
     let (namespace, name, holder, outcome) = ("n".into(), "l".into(), "h".into(), "released".into());
     let last_term =
-        crate::Episode { at_ms: 0, took_ms: 0, namespace, name, holder, outcome, previous_holder: None };
-    report.unstable_elections.push(crate::UnstableElection {
+        activity::Episode { at_ms: 0, took_ms: 0, namespace, name, holder, outcome, previous_holder: None };
+    report.unstable_elections.push(activity::UnstableElection {
         application: "a".into(),
         since_ms: 0,
         terms: 4,
         last_term,
         last_error: None,
     });
-    report.troubled_shards.push(crate::shards::TroubledShards {
-        unowned: 1,
-        failing: 1,
-        ..Default::default()
-    });
+    report.troubled_shards.push(activity::TroubledShards { unowned: 1, failing: 1, ..Default::default() });
     report
 }
 

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use api::wire::{HealthReason, Severity};
 
-use super::reasons::reason;
-use super::report::SelfReport;
+use super::report::{SelfReport, reason};
 use crate::problems::ProblemCode;
 
 /// The program that a member runs.

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use api::wire::{ListedProblem, ProblemList, Severity};
 use lease::{ProblemId, ProblemStart, Problems};
+use member::setup::init::shell_quoted;
 
 use super::codes::{ProblemCode, Subject};
 use super::tracker::Tracker;
-use crate::setup::init::shell_quoted;
 
 /// The problem as it was at its start.
 pub(crate) fn describe(id: &ProblemId, start: &ProblemStart) -> ListedProblem {

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use activity::{
+    ActivityReport, ApplicationActivity, Expiries, FailingLeader, TroubledShards, UnstableElection,
+};
 use api::calls::StuckReason;
 use api::wire::{QueueSummary, ReportCrontab, Span};
 use lease::{Key, Quoted};
 
 use super::codes::ProblemCode;
 use super::finding::Finding;
-use crate::activity::{ActivityReport, ApplicationActivity, Expiries, FailingLeader, UnstableElection};
-use crate::shards::TroubledShards;
 
 /// A shorter hold is the ordinary use of a lock, and is not even pending.
 pub(crate) const LONG_HOLD: Duration = Duration::from_secs(30);

@@ -16,23 +16,23 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::wire::{Code, Problem};
+use auth::bindings::Mismatch;
+use auth::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, SIDECAR_TOKEN, Secret, Source};
+use auth::tls::{ClientCertificate, Role};
 use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use input::secret::is_jwt;
+use member::connection_limit::Permit;
+use os::clock::wall_seconds;
 
 use super::RouterState;
-use super::activity::Activity;
 use super::exceeded::{Exceeded, RETRY_AFTER};
+use super::idle::IdleTimer;
 use super::reply::{problem, problem_as, record_refusal};
-use crate::bindings::Mismatch;
-use crate::connection_limit::Permit;
-use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, SIDECAR_TOKEN, Secret, Source};
-use crate::os::clock::wall_seconds;
 use crate::service::{Service, lookup_rate_exceeded, refused_credential, unauthenticated};
-use crate::tls::{ClientCertificate, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
 /// `/v1/join` checks an invitation itself.
@@ -128,8 +128,8 @@ pub(super) async fn authenticate(service: &Service, mut request: Request, next: 
         Some(exceeded) => return closing(problem(exceeded.problem(RETRY_AFTER)), version),
         None => {}
     }
-    if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
-        activity.record_authentication();
+    if let Some(idle_timer) = request.extensions().get::<Arc<IdleTimer>>() {
+        idle_timer.record_authentication();
     }
     // A session names its agent in its hello, and its header may be that of a WebSocket library.
     let agent = request.headers().get(header::USER_AGENT).and_then(|value| value.to_str().ok());

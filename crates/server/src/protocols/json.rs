@@ -141,11 +141,11 @@ fn check_depth(text: &str) -> Result<(), Problem> {
 mod tests {
     use api::calls::ClientFrame;
     use api::wire::{Claim, Extend};
+    use edits::{edited, edited_text, edits, edits_of_text, within_bounds};
     use proptest::prelude::*;
 
     use super::*;
     use crate::parsers;
-    use crate::parsers::edits::{edited, edited_text, edits, edits_of_text, within_bounds};
 
     fn frame(text: &str) -> Problem {
         read_text::<ClientFrame>(text).unwrap_err()

@@ -1,7 +1,6 @@
 //! The front ends, which translate requests into calls of the service. HTTP, sessions and Juju share
 //! the router of the client port. etcd's API has a port of its own.
 
-mod activity;
 pub(crate) mod authentication;
 mod dashboard;
 pub(crate) mod etcd_port;
@@ -9,6 +8,7 @@ mod exceeded;
 mod gate;
 mod head;
 pub(crate) mod http;
+mod idle;
 pub(crate) mod json;
 pub(crate) mod juju;
 pub(crate) mod listener;
@@ -23,13 +23,13 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::middleware::from_fn_with_state;
+use member::config::Config;
 
-pub use http::history::{HistoryEntry, HistoryPage};
+use crate::service::{Monitor, Service};
+
+pub use http::leases::{HistoryEntry, HistoryPage};
 pub use http::openapi::openapi_json;
 pub(crate) use session::{GoAway, Registry, SessionTimeouts};
-
-use crate::config::Config;
-use crate::service::{Monitor, Service};
 
 /// The router copies its state several times for each request.
 pub(crate) type RouterState = Arc<Protocols>;

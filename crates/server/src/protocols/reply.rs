@@ -2,11 +2,10 @@
 
 use api::calls::Reply;
 use api::wire::{Code, ErrorBody, Grants, Problem};
+use auth::identity::Caller;
 use axum::Extension;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-
-use crate::identity::Caller;
 
 /// A JSON response. It ends with a newline, so that the shell's prompt starts on its own line.
 pub(super) struct Json<T>(pub(super) T);

@@ -4,13 +4,13 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+use auth::identity::AccessControl;
+use member::connection_limit::ConcurrencyLimit;
 use tokio::runtime::Runtime;
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use super::listener::connection_admission::ConnectionAdmission;
 use super::*;
-use crate::connection_limit::ConcurrencyLimit;
-use crate::identity::AccessControl;
 use crate::service::fake::Fake;
 
 const PATIENCE: Duration = Duration::from_secs(20);

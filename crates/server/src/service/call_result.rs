@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use api::calls::Reply;
 use api::wire::{LeaseKeys, Problem, Stale};
+use auth::identity::Caller;
 use lease::{Credential, CredentialId, End, GrantView, Key, LeaseView, Refusal, Revision, Token, Ttl};
 use replica::{Answer, Patience, Reading, Unavailable, WaitOutcome, WatchError};
 
 use super::backend::MembershipResult;
-use crate::identity::Caller;
 
 /// The result of a call. The protocol's task converts it with [`CallResult::reply`].
 pub(crate) enum CallResult {

@@ -13,14 +13,12 @@
 //! names a [`Responder`], which receives the result as a [`CallResult`]. The protocol converts that
 //! to a reply on its own task, which keeps formatting off the replica's thread.
 //!
-//! Every call is authorized here, by [`crate::identity`], before anything is read or proposed.
+//! Every call is authorized here, by [`auth::identity`], before anything is read or proposed.
 
-mod authentication;
 mod backend;
 mod calendars;
 mod call_result;
 mod calls;
-mod describe;
 #[cfg(test)]
 pub(crate) mod fake;
 mod idle_time;
@@ -35,7 +33,6 @@ mod problems;
 mod replies;
 mod responder;
 mod rights;
-mod runners;
 mod search;
 mod standbys;
 mod subscriptions;
@@ -44,44 +41,41 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::{
-    Arc, Mutex,
-    atomic::{AtomicBool, AtomicU64, Ordering},
-};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use api::calls::{Call, Composite, Reply};
-use api::wire::{Code, Problem, Welcome};
+use api::calls::{Call, Reply};
+use api::wire::{Problem, Welcome};
+use auth::identity::{AccessControl, Caller};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Time, Ttl};
+use member::connection_limit::ConcurrencyLimit;
 use replica::{MemberView, Proposal, Status};
 use serde::de::DeserializeOwned;
 
-pub(crate) use authentication::{ended_credential, refused_credential, unauthenticated};
+use crate::metrics::{QueryError, RequestMetrics};
+use peer_query::PeerClient;
+use prepare::Draft;
+use responder::TimedResponder;
+
 pub(crate) use backend::Backend;
 pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 pub(crate) use calls::by_name::NamedClaim;
-use calls::jobs::Listing;
+pub(crate) use calls::reads::WatchHandle;
 pub(crate) use calls::tokens::CredentialChange;
 pub(crate) use calls::waits::PendingWait;
-pub(crate) use calls::watch::WatchHandle;
 pub(crate) use invitations::{Applicant, InvitationService};
 pub(crate) use migration::UpgradePolicy;
 pub(crate) use monitoring::Monitor;
 pub(crate) use monitoring::key_exchange::KeyExchange;
 pub(crate) use monitoring::watch::Watch as ProblemWatch;
 pub(crate) use parse::{REPORT_MS_MAX, bounds};
-use peer_query::PeerClient;
 pub(crate) use peer_query::{PeerQuery, Target};
-use prepare::Draft;
 pub(crate) use replies::time::retry_after_ms;
 pub(crate) use responder::Responder;
-use responder::{AuditedResponder, TimedResponder};
 pub(crate) use rights::lookup_rate_exceeded;
+pub(crate) use rights::{ended_credential, refused_credential, unauthenticated};
 pub(crate) use subscriptions::{JobChanges, SubscriptionHandle};
-
-use crate::connection_limit::ConcurrencyLimit;
-use crate::identity::{AccessControl, CallPermit, Caller};
-use crate::metrics::{QueryError, RequestMetrics};
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
@@ -154,7 +148,7 @@ impl Service {
             former: BTreeSet::new(),
             peer_ca: None,
             extend_after_ms_max: None,
-            backups: ConcurrencyLimit::new(calls::backup::BACKUPS_MAX),
+            backups: ConcurrencyLimit::new(calls::cluster::BACKUPS_MAX),
             requests: Arc::default(),
             access_control: Arc::new(AccessControl::open(cluster)),
         }
@@ -264,99 +258,6 @@ impl Service {
         match tokio::time::timeout(timeout, receiver).await {
             Ok(Ok(result)) => result,
             _ => CallResult::refused(unanswered(is_command)),
-        }
-    }
-
-    /// Like [`Service::execute`], and also for a [`Composite`] call.
-    pub(crate) async fn answer(&self, caller: &Arc<Caller>, call: Call) -> Reply {
-        let composite = match Composite::try_from(call) {
-            Ok(composite) => composite,
-            Err(simple) => return self.execute(caller, simple).await,
-        };
-        let result = match composite {
-            Composite::Queue(it) => self.queue(caller, it).await.map(Reply::Queue),
-            Composite::Queues(it) => self.queues(caller, it).await.map(Reply::Queues),
-            Composite::Shards(it) => self.shards(caller, it).await.map(Reply::Shards),
-            Composite::Schedule(it) => {
-                self.plan(caller, it.into()).await.map(|plan| Reply::Schedule(plan.step))
-            }
-            Composite::Plan(it) => self.plan(caller, *it).await.map(Reply::Plan),
-            Composite::MayStart(it) => self.may_start(caller, *it).await.map(Reply::Verdict),
-            Composite::JoinJobs(it) => self.join_jobs(caller, it).await.map(Reply::Joined),
-            Composite::Start(it) => self.start_run(caller, *it).await.map(|it| Reply::Started(Box::new(it))),
-            Composite::RunJob(it) => self.run_job(caller, it).await,
-            Composite::ForgetJob(it) => self.forget_job(caller, it).await,
-            Composite::PauseJob(it) => self.pause_job(caller, it).await,
-            Composite::Tokens(it) => Ok(self.list_tokens(caller, it.deadline_ms).await),
-        };
-        result.unwrap_or_else(Reply::Error)
-    }
-
-    /// Starts a call and sends its result to `responder`. Waits, acquires, watches, cancels and
-    /// [`Composite`] calls have their own entry points.
-    pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
-        if self.is_stopping() {
-            return responder.reject(stopping());
-        }
-        let call = rights::narrowed(caller, call);
-        let permitted = match rights::operation_of(&call) {
-            Some((operation, scope)) => self.permit(caller, operation, scope),
-            None => self.reauthenticate(caller).map(|()| CallPermit::default()),
-        };
-        let responder = match permitted {
-            Ok(permit) => AuditedResponder::new(self.describe(caller, permit, &call), responder),
-            Err(problem) => return responder.reject(problem),
-        };
-        match call {
-            Call::Claim(claim) => self.propose(caller, prepare::claim(claim), responder),
-            Call::ClaimAll(claim) => self.claim_all(caller, claim, responder),
-            Call::Extend(extend) => self.propose(caller, prepare::extend(extend), responder),
-            Call::Release(release) => self.propose(caller, prepare::release(release), responder),
-            Call::Bulk(steps) => calls::bulk::begin(self, caller, steps, responder),
-            Call::Get(get) => self.get(caller, &get, responder),
-            Call::List(list) => self.list(caller, &list, responder),
-            Call::Count(count) => self.count(caller, &count, responder),
-            Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),
-            Call::Revoke(revoke) => self.propose(caller, prepare::revoke_as(caller, revoke), responder),
-            Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
-            Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
-            Call::Search(search) => self.find(caller, &search, responder),
-            Call::Report(report) => self.propose(caller, self.prepare_report(caller, report), responder),
-            Call::ReportAttempt(it) => self.propose(caller, self.prepare_attempt(caller, it), responder),
-            Call::Finish(it) => self.propose(caller, self.prepare_finish(*it), responder),
-            Call::RegisterJob(it) => self.propose(caller, self.prepare_registration(caller, &it), responder),
-            Call::Jobs(jobs) => self.jobs(caller, &jobs, Listing::Attempts, responder),
-            Call::JobRecords(jobs) => self.jobs(caller, &jobs, Listing::Records, responder),
-            Call::History(history) => self.history(caller, &history, responder),
-            Call::Check(check) => self.check(caller, check, responder),
-            Call::Members(members) => self.members(caller.credential(), members, responder),
-            Call::Tokens(tokens) => self.tokens(caller.credential(), tokens, responder),
-            Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
-            Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
-            Call::ResumeGrants(resume) => self.propose(caller, prepare::resume_grants(&resume), responder),
-            Call::Stuck(report) => match self.record_stuck(&report) {
-                Ok(()) => responder.respond(CallResult::Reply(Reply::Done)),
-                Err(problem) => responder.reject(problem),
-            },
-            Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
-            Call::Wait(_)
-            | Call::Acquire(_)
-            | Call::Watch(_)
-            | Call::Cancel(_)
-            | Call::Queue(_)
-            | Call::Queues(_)
-            | Call::Shards(_)
-            | Call::Schedule(_)
-            | Call::Plan(_)
-            | Call::MayStart(_)
-            | Call::Subscribe(_)
-            | Call::JoinJobs(_)
-            | Call::Start(_)
-            | Call::RunJob(_)
-            | Call::ForgetJob(_)
-            | Call::PauseJob(_) => {
-                responder.reject(Problem::new(Code::NotFound, "this member has no handler for the call"))
-            }
         }
     }
 

@@ -1,12 +1,12 @@
 //! Validates client input and converts it to the types of `lease`, which are trusted from then on.
-//! Names from all protocols are normalized here ([`crate::spelling`]).
+//! Names from all protocols are normalized here ([`input::spelling`]).
 
-mod report;
-mod runs;
+pub(crate) mod runs;
 
 use std::time::Duration;
 
 use api::wire::{Code, Problem, Span};
+use input::spelling::composed;
 use lease::{
     DEADLINE_DEFAULT, DEADLINE_MAX, Entity, Filter, Holder, Instance, InvalidName, Key, NAME_BYTES_MAX,
     NAMESPACE_BYTES_MAX, Name, Namespace, PAGE_LEASES_MAX, POOL_SLOTS_MAX, Quoted, RELEASE_COOLDOWN_MAX,
@@ -14,10 +14,9 @@ use lease::{
     WAIT_MAX, WHY_BYTES_MAX,
 };
 
-pub(crate) use self::report::REPORT_MS_MAX;
-pub(super) use self::report::{attempts, report, shortened, wall_time};
+pub(crate) use self::runs::REPORT_MS_MAX;
+pub(super) use self::runs::{attempts, report, shortened, wall_time};
 pub(super) use self::runs::{finish, marker, occurrence, runner, start};
-use crate::spelling::composed;
 
 /// The key of `namespace` and `name`.
 pub(super) fn key(namespace: &str, name: &str) -> Result<Key, Problem> {

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use activity::Viewer;
 use api::calls::{GetShards, JoinJobs};
 use api::wire::{Code, GetQueue, Problem};
+use auth::tls::KeySet;
+use member::connection_limit::{ConcurrencyLimit, Permit};
+use member::peers::QUERY_MARK;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Backend;
-use crate::activity::Viewer;
-use crate::connection_limit::{ConcurrencyLimit, Permit};
 use crate::metrics::QueryError;
-use crate::peers::QUERY_MARK;
-use crate::tls::KeySet;
 
 /// How long a member has to answer.
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
@@ -39,7 +39,7 @@ pub(crate) enum PeerQuery {
     Queues(QueuesQuery),
     /// The response is the result of [`super::Monitor::local_samples`].
     Samples,
-    /// The response is a [`crate::identity::UsageReport`].
+    /// The response is a [`auth::identity::UsageReport`].
     TokenUsage,
     /// The response has the number of standbys at the member, for each namespace and name.
     Standbys(Vec<(String, String)>),

@@ -1,13 +1,13 @@
 //! Converts a call to a proposal: the command, the grant that it targets, and the deadline.
 
 use api::wire::{Code, Problem, Step};
+use auth::identity::{Caller, Operation, Scope, authorize};
 use lease::batches::Command;
 use lease::job_records::{AttemptDetails, JobChange};
 use lease::{Claim, GrantOptions, Holder, Instance, Key, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
-use crate::identity::{Caller, Operation, Scope, authorize};
 
 /// A proposal without a responder.
 pub(super) struct Draft {

@@ -15,13 +15,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use auth::identity::{AuditOutcome, CallPermit};
 use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
 use tokio::sync::oneshot;
 
 use super::observation::ObservedClaim;
 use super::{CallResult, LeaseAction, Service};
-use crate::identity::{AuditOutcome, CallPermit};
 use crate::metrics::RequestMetrics;
 
 /// The receiver of one call's result.

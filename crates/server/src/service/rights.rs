@@ -1,83 +1,23 @@
-//! Authorizes calls: maps each call to an operation and scope, and checks them.
+//! Authenticates tokens, authorizes calls, and describes them for the audit log. `calls` maps each
+//! call to an operation and a scope.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::calls::Call;
-use api::wire::{ClaimAll, Code, ListJobs, NAMESPACE_DEFAULT, Problem, Step, Watch};
-use lease::{Filter, RETRY_AFTER_MIN, Ttl};
+use api::wire::{
+    ChangeMembers, ChangeNamespaces, ChangeTokens, ClaimAll, Code, Extend, Problem, Release, Revoke, Span,
+    Step, TokenChange, Watch,
+};
+use auth::bindings::Mismatch;
+use auth::identity::{
+    AccessControl, AccessDenied, AuthFailure, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded,
+    Operation, Principal, Scope, Source,
+};
+use lease::{CLUSTER_VERSION_KNOWN, Filter, RETRY_AFTER_MIN, Ttl};
 use replica::shares::{Exhausted, Resource};
 
-use super::{Service, ended_credential, retry_after_ms};
-use crate::identity::{
-    AccessDenied, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded, Operation, Scope,
-};
-
-/// The operation and scope of a call. `None` if the call needs only authentication.
-pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
-    Some(match call {
-        Call::Claim(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
-        Call::Acquire(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
-        Call::Extend(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
-        Call::Release(it) => (release(it.instance), lease(&it.namespace, &it.name, None)),
-        // A forced transfer creates a grant that the successor did not request, so the successor is
-        // checked too.
-        Call::Transfer(it) => {
-            let operation = if is_secret(it.instance) { Operation::Transfer } else { Operation::TransferAny };
-            (operation, lease(&it.namespace, &it.name, it.force.then_some(it.to.as_str())))
-        }
-        Call::Revoke(it) => {
-            let operation = match (it.now, &it.heir) {
-                (false, _) => Operation::Revoke,
-                // `Service::prepare_revoke` checks whether the call may also end a grant.
-                (true, None) => Operation::EndCooldown,
-                (true, Some(_)) => Operation::RevokeNow,
-            };
-            (operation, lease(&it.namespace, &it.name, it.heir.as_deref()))
-        }
-        Call::Pin(it) => (Operation::Pin, lease(&it.namespace, &it.name, None)),
-        Call::Unpin(it) => (Operation::Unpin, lease(&it.namespace, &it.name, None)),
-        Call::Wait(it) => (Operation::Wait, lease(&it.namespace, &it.name, None)),
-        Call::Get(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
-        Call::Schedule(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
-        Call::Queue(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
-        Call::Shards(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
-        Call::Queues(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
-        Call::Search(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
-        Call::Report(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
-        Call::ReportAttempt(it) => (Operation::Extend, lease(&it.report.namespace, &it.report.name, None)),
-        Call::Stuck(it) => (Operation::Extend, lease(&it.namespace, &it.name, Some(&it.holder))),
-        Call::Plan(it) | Call::MayStart(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
-        Call::RegisterJob(it) => (Operation::RegisterJob, lease(&it.namespace, &it.name, None)),
-        Call::Start(it) => (Operation::Claim, lease(&it.runner.namespace, &it.runner.name, Some(&it.holder))),
-        Call::Finish(it) => (release(Some(it.instance)), lease(&it.namespace, &it.name, None)),
-        Call::RunJob(it) => (Operation::RunJob, lease(&it.namespace, &it.name, None)),
-        Call::PauseJob(it) if it.paused => (Operation::PauseJob, lease(&it.namespace, &it.name, None)),
-        Call::PauseJob(it) => (Operation::ResumeJob, lease(&it.namespace, &it.name, None)),
-        Call::Jobs(ListJobs { namespace, name: Some(name), .. })
-        | Call::JobRecords(ListJobs { namespace, name: Some(name), .. }) => {
-            (Operation::Get, lease(namespace.as_deref().unwrap_or(NAMESPACE_DEFAULT), name, None))
-        }
-        Call::Jobs(it) | Call::JobRecords(it) => {
-            (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref()))
-        }
-        Call::ForgetJob(it) => (Operation::ForgetJob, lease(&it.namespace, &it.name, None)),
-        Call::Check(it) => (Operation::Check, lease(&it.namespace, &it.name, None)),
-        Call::Watch(it) => (Operation::Watch, scope_of_watch(it)),
-        Call::History(it) => (Operation::History, one_or_many(&it.namespace, it.name.as_deref(), None)),
-        Call::List(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
-        Call::Count(it) => (Operation::Count, many(it.namespace.as_deref(), it.prefix.as_deref())),
-        Call::Members(it) if it.change.is_some() => (Operation::ChangeMembers, Scope::Cluster),
-        Call::Members(_) => (Operation::Members, Scope::Cluster),
-        Call::Tokens(it) if it.change.is_some() => (Operation::ChangeTokens, Scope::Cluster),
-        Call::Tokens(_) => (Operation::Tokens, Scope::Cluster),
-        Call::Namespaces(it) if it.change.is_some() => (Operation::ChangeNamespaces, Scope::Cluster),
-        Call::Namespaces(_) => (Operation::Namespaces, Scope::Cluster),
-        Call::Upgrade(_) | Call::ResumeGrants(_) => (Operation::ChangeMembers, Scope::Cluster),
-        Call::Hello(_) | Call::Cancel(_) | Call::Subscribe(_) => return None,
-        // Their parts are authorized individually.
-        Call::Bulk(_) | Call::ClaimAll(_) | Call::JoinJobs(_) => return None,
-    })
-}
+use super::{Service, retry_after_ms};
 
 /// The operation and scope of a bulk step.
 pub(super) fn operation_of_step(step: &Step) -> (Operation, Scope<'_>) {
@@ -93,21 +33,7 @@ pub(super) fn scopes_of(claim: &ClaimAll) -> impl Iterator<Item = Scope<'_>> {
     claim.names.iter().map(|name| lease(&claim.namespace, name, Some(&claim.holder)))
 }
 
-/// Restricts a read of many leases or jobs without a namespace to the caller's namespace, if it has one.
-pub(super) fn narrowed(caller: &Caller, mut call: Call) -> Call {
-    match &mut call {
-        Call::List(list) => list.namespace = caller.principal.narrowed(list.namespace.take()),
-        Call::Count(count) => count.namespace = caller.principal.narrowed(count.namespace.take()),
-        Call::Search(search) => search.namespace = caller.principal.narrowed(search.namespace.take()),
-        Call::Jobs(jobs) | Call::JobRecords(jobs) => {
-            jobs.namespace = caller.principal.narrowed(jobs.namespace.take())
-        }
-        _ => {}
-    }
-    call
-}
-
-fn lease<'a>(namespace: &'a str, name: &'a str, holder: Option<&'a str>) -> Scope<'a> {
+pub(super) fn lease<'a>(namespace: &'a str, name: &'a str, holder: Option<&'a str>) -> Scope<'a> {
     Scope::Lease { namespace, name, holder }
 }
 
@@ -115,7 +41,11 @@ pub(super) fn many<'a>(namespace: Option<&'a str>, prefix: Option<&'a str>) -> S
     Scope::Prefix { namespace, prefix: prefix.unwrap_or_default() }
 }
 
-fn one_or_many<'a>(namespace: &'a str, name: Option<&'a str>, prefix: Option<&'a str>) -> Scope<'a> {
+pub(super) fn one_or_many<'a>(
+    namespace: &'a str,
+    name: Option<&'a str>,
+    prefix: Option<&'a str>,
+) -> Scope<'a> {
     name.map_or(many(Some(namespace), prefix), |name| lease(namespace, name, None))
 }
 
@@ -123,13 +53,13 @@ pub(super) fn scope_of_watch(watch: &Watch) -> Scope<'_> {
     one_or_many(&watch.namespace, watch.name.as_deref(), watch.prefix.as_deref())
 }
 
-fn release(instance: Option<u64>) -> Operation {
+pub(super) fn release(instance: Option<u64>) -> Operation {
     if instance.is_some_and(is_secret) { Operation::Release } else { Operation::ReleaseAny }
 }
 
 /// Whether only a holder can know this instance. A reserved grant has 0, and Juju's grants share one.
-fn is_secret(instance: u64) -> bool {
-    instance != 0 && instance != api::JUJU_INSTANCE
+pub(super) fn is_secret(instance: u64) -> bool {
+    instance != 0 && instance != juju::JUJU_INSTANCE
 }
 
 /// Limits a list or count to the leases that the caller may see.
@@ -160,26 +90,6 @@ impl Service {
         let slot = self.access_control.acquire_slot(caller, operation, scope).map_err(denial)?;
         let share = resource_of(operation).map_or(Ok(None), |it| caller.take(it)).map_err(exhausted)?;
         Ok(CallPermit { audit_entry: self.access_control.audit_entry(caller, operation, scope), slot, share })
-    }
-
-    /// Audits a change that a connection rejected as overloaded. Each step of a bulk call gets its
-    /// own entry.
-    pub(crate) fn audit_rejection(&self, caller: &Caller, call: &Call, problem: &Problem) {
-        if problem.code != Code::Overloaded {
-            return;
-        }
-        if let Call::ClaimAll(claim) = call {
-            for scope in scopes_of(claim).take(lease::CLAIM_NAMES_MAX) {
-                self.access_control.audit_overload(caller, Operation::Claim, scope);
-            }
-        }
-        let steps = match call {
-            Call::Bulk(steps) => &steps[..steps.len().min(lease::FRAME_OPERATIONS_MAX)],
-            _ => &[],
-        };
-        for (operation, scope) in steps.iter().map(operation_of_step).chain(operation_of(call)) {
-            self.access_control.audit_overload(caller, operation, scope);
-        }
     }
 }
 
@@ -230,6 +140,163 @@ pub(crate) fn lookup_rate_exceeded(why: &LookupRateExceeded) -> Problem {
 
 fn millis(duration: Duration) -> Ttl {
     Ttl::from_millis(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1))
+}
+
+impl Service {
+    /// Sets the access control. By default, authentication is disabled.
+    pub(crate) fn with_access_control(self, access_control: AccessControl) -> Service {
+        Service { access_control: Arc::new(access_control), ..self }
+    }
+
+    /// Authenticates a token against this member's applied state.
+    ///
+    /// # Errors
+    /// The cause of the failure, which only the audit log may show.
+    pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, AuthFailure> {
+        if let Some(principal) = self.access_control.local.find(token) {
+            return Ok(principal);
+        }
+        match self.access_control.cache.authenticate(token) {
+            Err(AuthFailure::NoSuch(_)) => {
+                self.refresh_credentials();
+                self.access_control.cache.authenticate(token)
+            }
+            known => known,
+        }
+    }
+
+    /// Refreshes the credential cache from this member's applied state.
+    ///
+    /// Reads are authorized only by this cache. For a change, the leader checks again that the token
+    /// is not revoked, and who holds the grant.
+    pub(crate) fn refresh_credentials(&self) {
+        let now = u64::try_from(os::clock::wall_seconds()).unwrap_or_default();
+        let mut seen = None;
+        self.backend.peek(&mut |table, _| {
+            seen =
+                Some((Arc::clone(&table.settings().credentials), self.access_control.cache.next_sequence()));
+        });
+        // This runs outside the table's lock, so a later refresh may finish first. The cache then
+        // ignores this one.
+        if let Some((credentials, sequence)) = seen {
+            self.access_control.cache.refresh(&credentials, sequence, now);
+        }
+    }
+
+    /// Checks that the caller's credential is still valid.
+    ///
+    /// # Errors
+    /// `unauthenticated`.
+    pub(crate) fn reauthenticate(&self, caller: &Caller) -> Result<(), Problem> {
+        if self.access_control.is_authenticated(caller) {
+            Ok(())
+        } else {
+            Err(ended_credential(caller.principal.source))
+        }
+    }
+}
+
+/// The error for a credential that is refused. It names the cause only if a trusted issuer or CA has
+/// signed the credential.
+pub(crate) fn refused_credential(why: &AuthFailure) -> Problem {
+    match why {
+        AuthFailure::CertificateExpired => {
+            let message = "the client's certificate has expired by this member's clock, and no token was sent: use a new \
+                 certificate or a token (--token-file, TENURE_CREDENTIAL, or Authorization: Bearer)";
+            Problem::new(Code::Unauthenticated, message)
+        }
+        AuthFailure::OfSidecar => {
+            let message = "the token is a sidecar's, but another server has its port: stop that server, and \
+                 start the sidecar";
+            Problem::new(Code::Unauthenticated, message)
+        }
+        AuthFailure::Unbound(cause @ Mismatch::Matches { .. }) => {
+            let message =
+                format!("{cause}: use another credential, or ask an operator to change auth.bindings");
+            Problem::new(Code::Unauthenticated, message)
+        }
+        AuthFailure::Unbound(cause) if cause.is_verified() => {
+            Problem::new(Code::Unauthenticated, cause.to_string())
+        }
+        _ => unauthenticated(),
+    }
+}
+
+/// The error for a caller whose credential was valid earlier.
+pub(crate) fn ended_credential(source: Source) -> Problem {
+    match source {
+        Source::Jwt { .. } => refused_credential(&AuthFailure::Unbound(Mismatch::Expired)),
+        Source::Certificate { .. } => refused_credential(&AuthFailure::CertificateExpired),
+        Source::Token(_) | Source::Sidecar | Source::Login { .. } | Source::Unasked => unauthenticated(),
+    }
+}
+
+/// The uniform error for a failed authentication.
+pub(crate) fn unauthenticated() -> Problem {
+    let message = "authentication required: send a valid token (TENURE_ACCESS_FILE, --token-file, \
+         TENURE_CREDENTIAL, or Authorization: Bearer) or client certificate; the cause is in the member's audit log";
+    Problem::new(Code::Unauthenticated, message)
+}
+
+impl Service {
+    /// Adds the details of a call to its audit entry.
+    pub(super) fn describe(&self, caller: &Caller, permit: CallPermit, call: &Call) -> CallPermit {
+        match call {
+            Call::Extend(extend) => self.describe_extend(caller, permit, extend),
+            Call::Release(release) => describe_release(permit, release),
+            Call::Revoke(Revoke { now: true, .. }) => permit.about("now"),
+            Call::Members(ChangeMembers { change: Some(change), .. }) => {
+                permit.about(format_args!("{change:?}"))
+            }
+            Call::Namespaces(ChangeNamespaces { change: Some(change), .. }) => {
+                permit.about(format_args!("{change:?}"))
+            }
+            Call::Tokens(ChangeTokens { change: Some(change), .. }) => permit.about(token_change(change)),
+            Call::ResumeGrants(_) => permit.about("resume grants"),
+            Call::Upgrade(upgrade) => {
+                let version = upgrade.to.unwrap_or(CLUSTER_VERSION_KNOWN);
+                permit.about(format_args!("upgrade to cluster version {version}"))
+            }
+            _ => permit,
+        }
+    }
+
+    /// Adds the details of a bulk step to its audit entry.
+    pub(super) fn describe_step(&self, caller: &Caller, permit: CallPermit, step: &Step) -> CallPermit {
+        match step {
+            Step::Claim(_) => permit,
+            Step::Extend(extend) => self.describe_extend(caller, permit, extend),
+            Step::Release(release) => describe_release(permit, release),
+        }
+    }
+
+    /// An extend is audited only if it sets a value. The entry omits the value, which may be secret.
+    fn describe_extend(&self, caller: &Caller, permit: CallPermit, extend: &Extend) -> CallPermit {
+        if extend.value.is_none() {
+            return permit;
+        }
+        let scope = Scope::Lease { namespace: &extend.namespace, name: &extend.name, holder: None };
+        let audit_entry = self.access_control.any_audit_entry(caller, Operation::Extend, scope);
+        CallPermit { audit_entry, ..permit }.about("value")
+    }
+}
+
+fn describe_release(permit: CallPermit, release: &Release) -> CallPermit {
+    match release.cooldown_ms {
+        None | Some(0) => permit,
+        Some(millis) => permit.about(format_args!("cooldown {}", Span(millis))),
+    }
+}
+
+fn token_change(change: &TokenChange) -> String {
+    match change {
+        TokenChange::Create(it) => {
+            let of = it.namespace.as_deref().unwrap_or("every namespace");
+            format!("create {}: {} {} of {of}", it.id, it.role, it.principal)
+        }
+        TokenChange::Revoke { id } => format!("revoke {id}"),
+        TokenChange::Forget { id } => format!("forget {id}"),
+    }
 }
 
 #[cfg(test)]

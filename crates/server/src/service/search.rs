@@ -3,6 +3,8 @@
 //! Most searches visit few records, and finish under the table's lock. A longer one would stall the
 //! replica and every client. It continues on the *scan thread*, with a view of the same revision.
 
+pub(super) mod matcher;
+
 #[cfg(test)]
 mod tests;
 

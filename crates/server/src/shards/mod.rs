@@ -15,4 +15,3 @@ mod tests;
 
 pub(crate) use plan::{Plan, Slot, Snapshot, Waiter};
 pub(crate) use pools::Pools;
-pub use pools::{FailingShard, TroubledShards};

@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use activity::{FailingShard, TroubledShards};
 use api::calls::SHARD_FAILURE_PREFIX;
 use lease::{Key, Namespace};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::plan::{Plan, Slot};
 
@@ -25,49 +24,6 @@ const STUCK_AFTER_MS: u64 = 60_000;
 const POLL_SPACING_MS: u64 = 2;
 /// The longest time between a worker's polls.
 const POLL_MAX_MS: u64 = 10_000;
-
-/// A pool of shards that needs attention.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct TroubledShards {
-    /// The pool's namespace.
-    pub namespace: String,
-    /// The pool's name.
-    pub name: String,
-    /// The number of its shards.
-    pub slots: u32,
-    /// The shards that have lacked an owner for several seconds.
-    pub unowned: u32,
-    /// The shards whose work has failed in the last five minutes.
-    pub failing: u32,
-    /// The lowest of those.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub first_failing: Option<FailingShard>,
-    /// A holder that has not given up a shard for a minute, although the shard should move.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stuck_holder: Option<String>,
-    /// Another worker's count. That worker gets no shard until those with the count `slots` have stopped.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub other_slots: Option<u32>,
-    /// A worker with that count.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub other_holder: Option<String>,
-    /// If the counts differ: a worker with the count `slots`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub holder: Option<String>,
-    /// When a worker last polled.
-    pub last_poll_ms: u64,
-}
-
-/// A shard whose work has failed.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct FailingShard {
-    /// The slot's number.
-    pub slot: u32,
-    /// Its worker.
-    pub holder: String,
-    /// The type of the error.
-    pub error: String,
-}
 
 /// A holder without a waiter, or else the oldest grant that should move.
 #[derive(Debug, PartialEq, Eq)]

@@ -15,14 +15,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use member::config::{Config, Flags};
+use member::setup::init::Init;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::Value;
-use server::{Config, Flags, Init, Server};
-use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
-
+use server::Server;
 use support::{Answer, Node, answer, connect, until};
+use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 /// Long enough for every timeout of the server, on a busy machine.
 const READ_WITHIN: Duration = Duration::from_secs(35);
@@ -69,7 +70,7 @@ fn client(node: &Node, own: Option<&Path>) -> Arc<ClientConfig> {
     for ca in CertificateDer::pem_file_iter(folder(node).join("ca/client.crt")).unwrap() {
         roots.add(ca.unwrap()).unwrap();
     }
-    let provider = Arc::new(input::certificate::provider());
+    let provider = Arc::new(pki::provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.unwrap().with_root_certificates(roots);
     let Some(own) = own else { return Arc::new(config.with_no_client_auth()) };

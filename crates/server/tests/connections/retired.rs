@@ -1,11 +1,11 @@
 //! Connections end when the CA of their certificate is retired.
 
+use member::setup::init::{Renew, add_authorities, init_operator, retire_authorities, switch_authorities};
 use rustls::HandshakeKind;
 use serde_json::json;
-use server::{Renew, add_authorities, init_operator, retire_authorities, switch_authorities};
+use support::juju::{MODEL, model_path};
 
 use super::*;
-use support::juju::{MODEL, model_path};
 
 /// The connections of one certificate, each with a request that has succeeded or is waiting.
 struct Connections {

@@ -1,5 +1,6 @@
 //! Credentials, roles, namespaces, quotas and the audit log on the etcd port.
 
+use auth::identity::Secret;
 use support::guarded::Guarded;
 
 use super::*;
@@ -22,7 +23,7 @@ fn password_is_a_token() {
         |password: &str| anonymous.call("auth/authenticate", &json!({"name": "x", "password": password}));
     let token = member.token("db", "app-admin", &in_prod()).1;
     assert_eq!(login(&token).json()["token"], token);
-    let unknown = server::Secret::draw().reveal();
+    let unknown = Secret::draw().reveal();
     assert_eq!(code(&login(&unknown)), INVALID_ARGUMENT);
     assert_eq!(code(&anonymous.range("k")), INVALID_ARGUMENT);
     for token in [&unknown, "malformed"] {

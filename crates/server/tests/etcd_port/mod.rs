@@ -5,8 +5,8 @@ mod cluster;
 mod limits;
 mod revisions;
 
+use member::config::Config;
 use serde_json::{Value, json};
-use server::Config;
 use support::etcd::{Gateway, base64, code};
 use support::{Node, http, until};
 

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use lease::{CLUSTER_VERSION_KNOWN, CLUSTER_VERSION_SERVED};
-use server::{Config, Flags, Server};
+use member::config::{Config, Flags};
+use server::Server;
 use support::{Database, Node, program, until};
 
 fn unpack(name: &str, folder: &Path) {

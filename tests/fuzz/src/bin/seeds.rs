@@ -5,12 +5,14 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 
+use auth::identity::Secret;
 use lease::batches::{Batch, Command, Request};
 use lease::job_records::{AttemptDetails, JobChange};
-use lease::{Claim, Entity, Holder, Instance, Key, Name, Namespace, Outcome, Reason};
-use lease::{RevokeWhen, Seq, Table, Time, Token, Ttl, Value};
+use lease::{
+    Claim, Entity, Holder, Instance, Key, Name, Namespace, Outcome, Reason, RevokeWhen, Seq, Table, Time,
+    Token, Ttl, Value,
+};
 use replica::FrozenState;
-use server::Secret;
 
 type Failure = Box<dyn Error>;
 

@@ -22,11 +22,11 @@ pytestmark = [pytest.mark.prepare(call=install_etcd), pytest.mark.workers(os.cpu
 LONG_RUNS = [
     ("single", "leader", 48_000),
     ("raft", "leader", 13_000),
-    ("raft", "follower", 13_000),
     ("postgres", "leader", 13_000),
     ("postgres", "follower", 13_000),
     ("control", "leader", 10_000),
 ]
+SAMPLE_RUN = ("raft", "follower", 13_000)
 SHORT_RUNS = [("raft", "leader", 150), ("raft", "follower", 150), ("postgres", "follower", 150)]
 #: A run of this length must make each kind of call.
 COVERING_CALLS = 10_000
@@ -39,7 +39,11 @@ PROTOCOLS = ("grpc", "json")
 
 @pytest.mark.parametrize(
     ("kind", "role", "calls"),
-    [*(pytest.param(*run, marks=pytest.mark.slow) for run in LONG_RUNS), *SHORT_RUNS],
+    [
+        *(pytest.param(*run, marks=pytest.mark.search) for run in LONG_RUNS),
+        pytest.param(*SAMPLE_RUN, marks=pytest.mark.slow),
+        *SHORT_RUNS,
+    ],
 )
 def test_responses_equal_those_of_etcd(
     stack: contextlib.ExitStack, pytestconfig: pytest.Config, kind: str, role: str, calls: int

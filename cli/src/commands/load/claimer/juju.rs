@@ -4,15 +4,15 @@
 //! without `https://`, disables TLS. Without `--ca`, no certificate is verified, so the login may
 //! then have no secret, except a `--password` that stays on this machine.
 
-use api::is_model_uuid;
 use api::rules::Quoted;
+use command::credentials::is_loopback;
+use command::exit::Failure;
 use juju::agent::{CLAIM_SECONDS, Login};
+use juju::is_model_uuid;
 use loadtest::workload;
 use tenure_client::{Endpoint, TlsFiles};
 
 use super::{Claimer, at_port, parse_hosts};
-use crate::credentials::is_loopback;
-use crate::exit::Failure;
 
 /// The API port of Juju controllers.
 const PORT: u16 = 17_070;

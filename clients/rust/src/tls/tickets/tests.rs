@@ -39,7 +39,7 @@ impl Sides {
             fs::write(path, if *path == key { pair.serialize_pem() } else { certificate.pem() }).unwrap();
             fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
         }
-        let mut config = ServerConfig::builder_with_provider(input::certificate::provider_with_p384().into())
+        let mut config = ServerConfig::builder_with_provider(pki::provider_with_p384().into())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()

@@ -2,8 +2,8 @@
 
 use lease::{Claim, Holder, Instance, Name, Namespace, SWEEP_MAX, Seq, Successor, Token, Ttl};
 
+use super::SCANS_MAX;
 use super::*;
-use crate::batching::command_size::SCANS_MAX;
 
 fn pending(command: Command, due: u64) -> PendingCommand {
     PendingCommand {

@@ -1,8 +1,9 @@
-//! Encodes the messages about the places of absent waiters.
+//! Encodes the places of absent waiters in the forms that 0.1.5 knows. A member closes the
+//! connection on any other frame.
 //!
 //! | message | sent as |
 //! |---|---|
-//! | handover | a sync request for the term 2^64 - 1, with a join for each place |
+//! | handover, until the upgrade has finished | a sync request for the term 2^64 - 1, with a join for each place |
 //! | keeps its place | the change "left", with bit 63 of the id set |
 //!
 //! In both, bit 62 of the id is set if the waiter is awaited. The lower bits are the acquire's id
@@ -10,7 +11,7 @@
 
 use lease::Ttl;
 
-use super::{PeerRequest, SyncRequest, WaiterChange};
+use super::{SyncRequest, WaiterChange};
 use crate::queue::{Absence, Place};
 
 const KEEPS_PLACE: u64 = 1 << 63;
@@ -40,7 +41,7 @@ pub(super) fn left(id: u64) -> WaiterChange {
 }
 
 /// The sync request that stands for a handover.
-pub(super) fn as_sync(places: &[Place]) -> SyncRequest {
+pub(crate) fn as_sync(places: &[Place]) -> SyncRequest {
     let join = |place: &Place| WaiterChange::Joins {
         id: pack(place.remaining.as_nanos(), place.absence),
         claim: place.claim.clone(),
@@ -61,13 +62,8 @@ pub(super) fn as_sync(places: &[Place]) -> SyncRequest {
     }
 }
 
-/// The meaning of a sync request.
-pub(super) fn sync_or_handover(request: SyncRequest) -> PeerRequest {
-    places_of(&request).map_or(PeerRequest::Sync(request), PeerRequest::Handover)
-}
-
 /// The places of a handover; `None` unless [`as_sync`] can have made the request.
-fn places_of(request: &SyncRequest) -> Option<Vec<Place>> {
+pub(crate) fn places_of(request: &SyncRequest) -> Option<Vec<Place>> {
     if request.term != HANDOVER_TERM {
         return None;
     }

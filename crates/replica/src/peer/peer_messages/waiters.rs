@@ -1,13 +1,13 @@
-//! The encoding of the changes and updates of waiter sync, as drawn in the parent module.
+//! The encoding of the changes and updates of waiter sync, and of places, as drawn in the parent module.
 
 use lease::batches::{Command, Request};
-use lease::{DecodeError, POOL_SLOTS_MAX};
+use lease::{Claim, DecodeError, POOL_SLOTS_MAX, Ttl};
 
 use super::answers::{answer, put_answer};
 use super::{WaiterChange, WaiterUpdate, credential, places, put_credential};
 use crate::codec::Reader;
 use crate::peer::frame::{option, put_option, put_sized, put_u32, put_u64, sized};
-use crate::queue::Ticket;
+use crate::queue::{Absence, Place, Ticket};
 use crate::request::PoolRequest;
 
 /// The flag in the kind of a join.
@@ -21,11 +21,9 @@ pub(super) fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
             put_u64(*id, to);
             put_credential(*credential, to);
             put_option(ticket.as_ref(), to, put_ticket);
-            let request = Request::new(None, Command::Claim(claim.clone()));
-            put_sized(to, |to| request.encode(to));
+            put_claim(claim, to);
             if let Some(pool) = pool {
-                put_u32(pool.slots as usize, to);
-                to.push(u8::from(pool.waits));
+                put_pool_request(pool, to);
             }
         }
         WaiterChange::GivenUp(id) => {
@@ -48,19 +46,50 @@ pub(super) fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError>
         1 | 4 | 65 | 68 => {
             let credential = credential(from, kind > 64)?;
             let ticket = option(from, ticket)?;
-            let length = from.u32()? as usize;
-            match Request::decode(from.take(length)?)? {
-                Request { not_after: None, command: Command::Claim(claim), .. } => {
-                    let pool = matches!(kind, 4 | 68).then(|| pool_request(from)).transpose()?;
-                    WaiterChange::Joins { id, claim, pool, ticket, credential, is_direct }
-                }
-                _ => return Err(from.damaged()),
-            }
+            let claim = claim(from)?;
+            let pool = matches!(kind, 4 | 68).then(|| pool_request(from)).transpose()?;
+            WaiterChange::Joins { id, claim, pool, ticket, credential, is_direct }
         }
         2 if !is_direct => WaiterChange::GivenUp(id),
         3 if !is_direct => places::left(id),
         _ => return Err(from.damaged()),
     })
+}
+
+pub(super) fn put_place(place: &Place, to: &mut Vec<u8>) {
+    put_ticket(&place.ticket, to);
+    put_u64(place.remaining.as_nanos(), to);
+    to.push(u8::from(place.absence == Absence::Awaited));
+    put_claim(&place.claim, to);
+    put_option(place.pool.as_ref(), to, put_pool_request);
+}
+
+pub(super) fn place(from: &mut Reader<'_>) -> Result<Place, DecodeError> {
+    Ok(Place {
+        ticket: ticket(from)?,
+        remaining: Ttl::from_nanos(from.u64()?),
+        absence: if from.flag()? { Absence::Awaited } else { Absence::Skipped },
+        claim: claim(from)?,
+        pool: option(from, pool_request)?,
+    })
+}
+
+fn put_claim(claim: &Claim, to: &mut Vec<u8>) {
+    let request = Request::new(None, Command::Claim(claim.clone()));
+    put_sized(to, |to| request.encode(to));
+}
+
+fn claim(from: &mut Reader<'_>) -> Result<Claim, DecodeError> {
+    let length = from.u32()? as usize;
+    match Request::decode(from.take(length)?)? {
+        Request { not_after: None, command: Command::Claim(claim), .. } => Ok(claim),
+        _ => Err(from.damaged()),
+    }
+}
+
+fn put_pool_request(pool: &PoolRequest, to: &mut Vec<u8>) {
+    put_u32(pool.slots as usize, to);
+    to.push(u8::from(pool.waits));
 }
 
 fn pool_request(from: &mut Reader<'_>) -> Result<PoolRequest, DecodeError> {

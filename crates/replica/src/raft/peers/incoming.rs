@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
+use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -12,25 +13,23 @@ use openraft::async_runtime::AsyncRuntime;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender as _};
-
-use super::snapshot_receiver::SnapshotReceiver;
-use super::tie_break::TieBreak;
-use super::wire::{Chunk, Lane, Reply, Request};
-use crate::peer::frame::WireError;
-use crate::peer::peer_messages::{PeerRequest, PeerResponse};
 use openraft_rt::watch::WatchReceiver as _;
 
+use super::TieBreak;
+use super::wire::{Chunk, Lane, Reply, Request};
 use crate::World;
-use crate::log::Log;
+use crate::log::{Log, LogFile};
 use crate::membership::bootstrap::{self, BootstrapStage};
 use crate::membership::members::MemberChange;
 use crate::network::ReplyFuture;
+use crate::peer::frame::WireError;
+use crate::peer::peer_messages::{PeerRequest, PeerResponse};
 use crate::raft::log::Store;
 use crate::raft::{Group, Raft};
 use crate::raft_clock::RaftClock;
-use crate::raft_types::{Types, record_id};
+use crate::raft_types::{LogId, Types, record_id};
 use crate::shared::Shared;
-use crate::snapshot::Snapshots;
+use crate::snapshot::{Snapshot, Snapshots};
 
 /// How long the reply to a heartbeat waits for openraft.
 const HEARTBEAT_WAIT: Duration = Duration::from_millis(10);
@@ -426,5 +425,52 @@ impl<R: AsyncRuntime> Stream for Input<R> {
             self.given.lock().unwrap_or_else(PoisonError::into_inner).push_back(result);
             Some(append)
         })
+    }
+}
+
+/// Receives one snapshot at a time; the first chunk of another replaces it. A transfer resumes
+/// after a lost connection, because an out-of-order chunk is answered with the expected offset.
+pub(crate) struct SnapshotReceiver {
+    snapshots: Snapshots,
+    part: Mutex<Option<Part>>,
+}
+
+struct Part {
+    last: Option<LogId>,
+    total: u64,
+    have: u64,
+    file: Box<dyn LogFile>,
+}
+
+impl SnapshotReceiver {
+    pub(crate) fn new(snapshots: Snapshots) -> SnapshotReceiver {
+        SnapshotReceiver { snapshots, part: Mutex::new(None) }
+    }
+
+    /// Stores a chunk. Returns the verified snapshot once it is complete, and otherwise the number
+    /// of bytes received.
+    ///
+    /// # Errors
+    /// The disk failed, or the data is not a snapshot of this cluster and was discarded.
+    pub(crate) fn take(&self, chunk: &Chunk) -> io::Result<Result<Snapshot, u64>> {
+        let mut part = self.part.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_its = |part: &Part| part.last == chunk.last && part.total == chunk.total;
+        if chunk.offset == 0 && !part.as_ref().is_some_and(is_its) {
+            let file = self.snapshots.create_incoming()?;
+            *part = Some(Part { last: chunk.last, total: chunk.total, have: 0, file });
+        }
+        let Some(receiver) = part.as_mut().filter(|part| is_its(part)) else { return Ok(Err(0)) };
+        if chunk.offset != receiver.have {
+            return Ok(Err(receiver.have));
+        }
+        receiver.file.write_at(receiver.have, &chunk.bytes)?;
+        receiver.have += chunk.bytes.len() as u64;
+        if receiver.have < receiver.total {
+            return Ok(Err(receiver.have));
+        }
+        match part.take() {
+            Some(whole) => self.snapshots.take_incoming(whole.file).map(Ok),
+            None => Ok(Err(0)),
+        }
     }
 }

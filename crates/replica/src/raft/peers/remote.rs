@@ -23,10 +23,10 @@ use openraft::type_config::alias::SnapshotOf;
 use openraft::{OptionalSend, RaftNetworkFactory};
 use openraft_rt::Select2;
 
+use super::TieBreak;
 use super::acknowledgements::Acknowledgements;
 use super::commit_notices::defer_notices;
 use super::pacing::pace;
-use super::tie_break::TieBreak;
 use super::wire::{Chunk, Lane, Reply, Request};
 use crate::log::LogId;
 use crate::network::{Link, Network};

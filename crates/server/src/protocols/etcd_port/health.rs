@@ -17,7 +17,6 @@ use replica::{Handle, Unavailable};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-use crate::os::upkeep;
 use crate::protocols::listener::listen::stopped;
 
 /// How often a draining member ends its streams.
@@ -87,7 +86,7 @@ async fn follow(handle: &Handle, sender: &watch::Sender<Notice>) {
     let (mut sent, mut sent_at) = (Notice::Running(Contact::Normal), Instant::now());
     let mut served_at = Instant::now();
     loop {
-        upkeep::due().await;
+        os::due().await;
         let status = handle.status();
         if status.serving {
             served_at = Instant::now();

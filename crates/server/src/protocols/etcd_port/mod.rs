@@ -22,6 +22,8 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any_service;
 use axum::{Json, Router};
+use member::config::Config;
+use member::connection_limit::Permit;
 use replica::Handle;
 use tokio::runtime::Runtime;
 
@@ -29,8 +31,6 @@ use super::RouterState;
 use super::authentication::ConnectionInfo;
 use super::listener::overflow;
 use super::origin::{self, AllowedHosts};
-use crate::config::Config;
-use crate::connection_limit::Permit;
 use crate::service::Service;
 use client_urls::ClientUrls;
 use health::HealthNotices;

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
+use auth::identity::{AccessDenied, AuthFailure, Caller, Operation, Scope, Source};
 use axum::http::request::Parts;
 use etcd::{AccessError, Contact, Member, Right, Write};
+use input::spelling::composed;
 use lease::{Holder, Namespace, Quoted, RETRY_AFTER_MIN};
+use member::connection_limit::Permit;
 use replica::shares::Account;
 use replica::{Answer, Handle, Unavailable};
 use tokio::sync::oneshot;
 
 use super::client_urls::ClientUrls;
 use super::health::HealthNotices;
-use crate::connection_limit::Permit;
-use crate::identity::{AccessDenied, AuthFailure, Caller, Operation, Scope, Source};
 use crate::protocols::authentication::{AuthError, ConnectionInfo, principal_of};
 use crate::protocols::http::health::why_not;
 use crate::service::{Monitor, Service};
-use crate::spelling::composed;
 
 /// The namespace of a caller that cannot state one: it has no credential, or only a certificate
 /// without a namespace.

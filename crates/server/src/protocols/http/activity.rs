@@ -1,5 +1,6 @@
 //! The HTTP handlers for the activity of applications.
 
+use activity::ActivityReport;
 use api::calls::{Call, ReportStuck};
 use api::wire::ErrorBody;
 use axum::http::Uri;
@@ -8,7 +9,6 @@ use serde::Deserialize;
 
 use super::body::Body;
 use super::respond::{answer, read_query};
-use crate::activity::ActivityReport;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::{json_or_problem, problem};
 

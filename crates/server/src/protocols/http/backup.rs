@@ -14,17 +14,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::wire::{ErrorBody, Problem};
+use auth::identity::{AuditOutcome, Caller, Operation, Scope};
 use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
+use member::connection_limit::Permit;
 use replica::FrozenState;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use crate::connection_limit::Permit;
-use crate::identity::{AuditOutcome, Caller, Operation, Scope};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;

@@ -1,6 +1,8 @@
 //! The liveness and readiness probes.
 
 use api::wire::{Code, Problem};
+use auth::identity::{Operation, Scope, authorize};
+use auth::tls::Expiry;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -8,12 +10,10 @@ use replica::Unavailable;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::identity::{Operation, Scope, authorize};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::authenticate_locally;
 use crate::protocols::reply::Json;
 use crate::service::Service;
-use crate::tls::Expiry;
 
 /// The process is alive.
 #[derive(Serialize, ToSchema)]

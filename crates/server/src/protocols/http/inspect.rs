@@ -5,15 +5,14 @@ use api::wire::{
     CallerIdentity, Contention, ErrorBody, GetQueue, LeaseQueue, ListQueues, NamespacesInUse, Search,
     SearchPage,
 };
+use auth::identity::Source;
 use axum::http::Uri;
 use axum::response::Response;
 use lease::Role;
 
 use super::respond::{answer_query, read_query};
-use crate::identity::Source;
 use crate::protocols::authentication::RequestContext;
-use crate::protocols::reply::Json;
-use crate::protocols::reply::{json_or_problem, problem};
+use crate::protocols::reply::{Json, json_or_problem, problem};
 
 /// Ask for a worker's share of a pool, and for the slots that it should hand over.
 #[utoipa::path(

@@ -8,8 +8,8 @@
 use std::convert::Infallible;
 
 use api::calls::{Call, Reply};
-use api::is_model_uuid;
 use api::wire::{Code, Get, Problem};
+use auth::identity::{Operation, Scope};
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -17,10 +17,10 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
 use input::message::clean;
 use juju::introspection::{Engine, LeaseFilter, LeasesPage, RevokeForm};
+use juju::is_model_uuid;
 use lease::LEASES_APPS_MAX;
 
 use super::body::RawBody;
-use crate::identity::{Operation, Scope};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::problem;

@@ -4,18 +4,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use api::wire::{Code, ErrorBody, InvitationChange, Invitations, Problem};
+use auth::https::AnyError;
+use auth::identity::{AuditOutcome, AuthFailure, CallPermit, Operation, Scope};
+use auth::tls::fingerprints;
 use axum::extract::{FromRequest, Request, State};
 use axum::response::Response;
+use member::config::Config;
+use member::setup::join::{JoinRequest, JoinResponse, callback};
 
 use super::body::Body;
-use crate::config::Config;
-use crate::https::AnyError;
-use crate::identity::{AuditOutcome, AuthFailure, CallPermit, Operation, Scope};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::{ConnectionInfo, RequestContext};
 use crate::protocols::reply::{json_or_problem, problem};
 use crate::service::{Applicant, InvitationService, lookup_rate_exceeded, unanswered};
-use crate::setup::join::{JoinRequest, JoinResponse, callback};
 
 /// List the invitations of new members.
 #[utoipa::path(
@@ -136,12 +137,7 @@ fn audited<T>(permit: CallPermit, result: Result<T, Problem>) -> Result<T, Probl
 
 /// The fingerprint of the CA that follows the client port's certificate.
 fn own_ca(config: &Config) -> Result<String, AnyError> {
-    let chain = config
-        .tls
-        .as_ref()
-        .map(|files| crate::tls::fingerprints(&files.cert))
-        .transpose()?
-        .unwrap_or_default();
+    let chain = config.tls.as_ref().map(|files| fingerprints(&files.cert)).transpose()?.unwrap_or_default();
     Ok(chain.get(1).ok_or("this member has not renewed its certificate: see `tenure status`")?.to_string())
 }
 

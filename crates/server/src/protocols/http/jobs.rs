@@ -7,10 +7,52 @@ use api::calls::{
 use api::wire::{ErrorBody, ForgetJob, GetSchedule, JobPage, ListJobs, Report, SchedulePlan};
 use axum::http::Uri;
 use axum::response::Response;
+use axum::{Router, routing};
+use utoipa::OpenApi;
 
 use super::body::Body;
 use super::respond::{answer, answer_query};
+use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
+
+/// The routes of this module. Each takes a JSON body or a query.
+pub(super) fn routes() -> Router<RouterState> {
+    Router::new()
+        .route("/v1/report", routing::post(report))
+        .route("/v1/jobs/join", routing::post(join_jobs))
+        .route("/v1/jobs/start", routing::post(start))
+        .route("/v1/jobs/finish", routing::post(finish))
+        .route("/v1/jobs/forget", routing::post(forget_job))
+        .route("/v1/jobs/register", routing::post(register_job))
+        .route("/v1/jobs/report", routing::post(report_attempt))
+        .route("/v1/jobs/run", routing::post(run_job))
+        .route("/v1/jobs/pause", routing::post(pause_job))
+        .route("/v1/schedule", routing::get(schedule))
+        .route("/v1/jobs", routing::get(jobs))
+        .route("/v1/jobs/plan", routing::get(plan))
+        .route("/v1/jobs/may-start", routing::get(may_start))
+        .route("/v1/jobs/records", routing::get(job_records))
+}
+
+/// The handlers that the OpenAPI document describes.
+#[derive(OpenApi)]
+#[openapi(paths(
+    schedule,
+    report,
+    jobs,
+    forget_job,
+    plan,
+    may_start,
+    job_records,
+    register_job,
+    report_attempt,
+    run_job,
+    pause_job,
+    join_jobs,
+    start,
+    finish,
+))]
+pub(super) struct Paths;
 
 /// Add jobs to a subscription, and remove others. Idempotent.
 #[utoipa::path(

@@ -1,24 +1,55 @@
 //! The handlers of calls on leases.
 
-use api::calls::Call;
+use api::calls::{Call, Reply};
 use api::wire::{
-    Acquire, AnyClaim, Check, Checked, Code, Count, Counted, ErrorBody, Extend, Free, Get, Grant, Grants,
-    Lease, List, Page, Pin, Problem, Release, Released, Revoke, Transfer, Unpin, Wait,
+    Acquire, AnyClaim, Check, Checked, Code, Count, Counted, EndOf, Ends, ErrorBody, Extend, Free, Get,
+    Grant, Grants, History, Lease, List, Page, Pin, Problem, Release, Released, Revoke, Transfer, Unpin,
+    Wait,
 };
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Uri};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
+use axum::{Router, routing};
 use input::message::clean;
 use lease::Quoted;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use utoipa::{OpenApi, ToSchema};
 
 use super::body::Body;
 use super::heartbeat::with_heartbeats;
 use super::respond::{answer, answer_query, answer_when_due, read_query};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
-use crate::protocols::reply::{problem, record_refusal};
+use crate::protocols::reply::{Json, problem, record_refusal, reply};
+use crate::service::CallResult;
+
+/// The routes of this module. Each takes a JSON body or a query.
+pub(super) fn routes() -> Router<RouterState> {
+    Router::new()
+        .route("/v1/claim", routing::post(claim))
+        .route("/v1/extend", routing::post(extend))
+        .route("/v1/release", routing::post(release))
+        .route("/v1/acquire", routing::post(acquire))
+        .route("/v1/transfer", routing::post(transfer))
+        .route("/v1/revoke", routing::post(revoke))
+        .route("/v1/pin", routing::post(pin))
+        .route("/v1/unpin", routing::post(unpin))
+        .route("/v1/history", routing::get(history))
+        .route("/v1/check", routing::get(check))
+        .route("/v1/leases", routing::get(list))
+        .route("/v1/leases/{namespace}/", routing::get(get_unnamed))
+        .route("/v1/leases/{namespace}/{*name}", routing::get(get))
+        .route("/v1/count", routing::get(count))
+        .route("/v1/wait", routing::get(wait))
+}
+
+/// The handlers that the OpenAPI document describes.
+#[derive(OpenApi)]
+#[openapi(paths(
+    claim, extend, release, acquire, transfer, revoke, pin, unpin, get, list, count, wait, history, check,
+))]
+pub(super) struct Paths;
 
 /// The response to a claim: a grant for `name`, or several for `names`.
 #[derive(serde::Serialize, utoipa::ToSchema)]
@@ -285,4 +316,51 @@ pub(super) async fn unpin(context: RequestContext, Body(unpin): Body<Unpin>) -> 
 )]
 pub(super) async fn check(context: RequestContext, uri: Uri) -> Response {
     answer_query(&context, &uri, Call::Check).await
+}
+
+/// The response to a history request.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct HistoryPage {
+    /// The ended grants, newest first.
+    pub ends: Vec<HistoryEntry>,
+    /// The revision of this read.
+    pub revision: String,
+}
+
+/// An ended grant, its lease and its length.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct HistoryEntry {
+    /// The lease, and how its grant ended.
+    #[serde(flatten)]
+    pub end: EndOf,
+    /// How long the grant lasted. Absent if this member has read the end from a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held_ms: Option<u64>,
+}
+
+/// List how grants ended, newest first.
+#[utoipa::path(
+    get, path = "/v1/history", tag = "leases", params(History),
+    responses(
+        (status = 200, description = "The ended grants", body = HistoryPage),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+    )
+)]
+pub(super) async fn history(context: RequestContext, uri: Uri) -> Response {
+    let request = match read_query(&uri) {
+        Ok(request) => request,
+        Err(error) => return problem(error),
+    };
+    let mut result = context.service.result_of(&context.caller, Call::History(request)).await;
+    let holds =
+        if let CallResult::Ends { holds, .. } = &mut result { std::mem::take(holds) } else { Vec::new() };
+    match context.service.reply_of(result) {
+        Reply::Ends(Ends { ends, revision }) => {
+            let entries = ends.into_iter().zip(holds);
+            let entries =
+                entries.map(|(end, held)| HistoryEntry { end, held_ms: held.map(|it| it.as_millis()) });
+            Json(HistoryPage { ends: entries.collect(), revision: revision.to_string() }).into_response()
+        }
+        other => reply(other),
+    }
 }

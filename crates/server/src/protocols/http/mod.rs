@@ -1,7 +1,7 @@
 //! The HTTP/JSON protocol: one call per request, for curl and for programs that need no session.
 //!
 //! Most modules have the handlers of one subject. A handler parses its request into a call, and
-//! `respond` executes that.
+//! `respond` executes that. `leases` and `jobs` list their own routes; the others are below.
 
 mod activity;
 mod backup;
@@ -10,17 +10,15 @@ pub(super) mod fallbacks;
 pub(crate) mod health;
 mod heartbeat;
 mod hello;
-pub(super) mod history;
 mod inspect;
 mod introspection;
 mod invitations;
 mod jobs;
-mod leases;
+pub(crate) mod leases;
 mod members;
 pub(super) mod openapi;
 mod problems;
 pub(super) mod respond;
-mod server_sent;
 pub(crate) mod status;
 mod subscribe;
 mod tokens;
@@ -58,47 +56,20 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/readyz", get(health::readyz))
         .route_layer(from_fn(fallbacks::no_query))
         // The layer covers only the routes above it. Those below take a JSON body or a query.
-        .route("/v1/claim", post(leases::claim))
-        .route("/v1/extend", post(leases::extend))
-        .route("/v1/release", post(leases::release))
-        .route("/v1/acquire", post(leases::acquire))
-        .route("/v1/transfer", post(leases::transfer))
-        .route("/v1/revoke", post(leases::revoke))
-        .route("/v1/pin", post(leases::pin))
-        .route("/v1/unpin", post(leases::unpin))
+        .merge(leases::routes())
+        .merge(jobs::routes())
         .route("/v1/stuck", post(activity::stuck))
-        .route("/v1/report", post(jobs::report))
-        .route("/v1/jobs/join", post(jobs::join_jobs))
-        .route("/v1/jobs/start", post(jobs::start))
-        .route("/v1/jobs/finish", post(jobs::finish))
-        .route("/v1/jobs/forget", post(jobs::forget_job))
-        .route("/v1/jobs/register", post(jobs::register_job))
-        .route("/v1/jobs/report", post(jobs::report_attempt))
-        .route("/v1/jobs/run", post(jobs::run_job))
-        .route("/v1/jobs/pause", post(jobs::pause_job))
         .route("/v1/members", get(members::list).post(members::change))
         .route("/v1/activity", get(activity::activity))
         .route("/v1/problems", get(problems::list_problems))
         .route("/v1/problems/dismiss", post(problems::dismiss_problem))
         .route("/v1/problems/crontab", post(problems::report_crontab))
         .route("/v1/jobs/output", get(problems::job_output))
-        .route("/v1/history", get(history::history))
-        .route("/v1/check", get(leases::check))
         .route("/v1/watch", get(watch::watch))
-        .route("/v1/leases", get(leases::list))
-        .route("/v1/leases/{namespace}/", get(leases::get_unnamed))
-        .route("/v1/leases/{namespace}/{*name}", get(leases::get))
-        .route("/v1/count", get(leases::count))
         .route("/v1/queue", get(inspect::queue))
         .route("/v1/queues", get(inspect::queues))
         .route("/v1/shards", get(inspect::shards))
         .route("/v1/search", get(inspect::search))
-        .route("/v1/schedule", get(jobs::schedule))
-        .route("/v1/jobs", get(jobs::jobs))
-        .route("/v1/jobs/plan", get(jobs::plan))
-        .route("/v1/jobs/may-start", get(jobs::may_start))
-        .route("/v1/jobs/records", get(jobs::job_records))
-        .route("/v1/wait", get(leases::wait))
         .route("/v1/hello", get(hello::hello))
         .route("/leases", get(introspection::leases))
         .route("/introspection/leases", get(introspection::leases))

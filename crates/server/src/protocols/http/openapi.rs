@@ -16,8 +16,8 @@ use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;
 
 use super::{
-    activity, backup, health, hello, history, inspect, introspection, invitations, jobs, leases, members,
-    problems, status, subscribe, tokens, watch,
+    activity, backup, health, hello, inspect, introspection, invitations, jobs, leases, members, problems,
+    status, subscribe, tokens, watch,
 };
 use crate::protocols::session;
 
@@ -32,18 +32,13 @@ use crate::protocols::session;
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     paths(
-        leases::claim, leases::extend, leases::release, leases::acquire, leases::transfer,
-        leases::revoke, leases::pin, leases::unpin, leases::get, leases::list, leases::count,
-        leases::wait, history::history, leases::check, watch::watch, backup::backup,
-        members::list, members::change, members::upgrade, members::resume_grants, hello::hello,
-        tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
-        session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
-        introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
-        inspect::whoami, status::diagnostics, openapi, inspect::queues, inspect::search, status::recent,
-        jobs::schedule, jobs::report, jobs::jobs, jobs::forget_job, jobs::plan, jobs::may_start,
-        jobs::job_records, jobs::register_job, jobs::report_attempt, jobs::run_job, jobs::pause_job,
-        invitations::list, invitations::change, invitations::join, activity::activity, inspect::shards,
-        activity::stuck, subscribe::subscribe, jobs::join_jobs, jobs::start, jobs::finish,
+        watch::watch, backup::backup, members::list, members::change, members::upgrade,
+        members::resume_grants, hello::hello, tokens::list, tokens::change, tokens::namespaces,
+        tokens::change_namespace, session::session, health::healthz, health::readyz,
+        introspection::depengine, introspection::leases, introspection::revoke, introspection::metrics,
+        status::status, inspect::queue, inspect::usage, inspect::whoami, status::diagnostics, openapi,
+        inspect::queues, inspect::search, status::recent, invitations::list, invitations::change,
+        invitations::join, activity::activity, inspect::shards, activity::stuck, subscribe::subscribe,
         problems::list_problems, problems::dismiss_problem, problems::report_crontab, problems::job_output,
     ),
     components(schemas(ClientFrame, ServerFrame)),
@@ -59,7 +54,9 @@ struct ApiDocument;
 
 /// The OpenAPI document, as served and as stored in docs/openapi.json.
 pub fn openapi_json() -> String {
-    let mut document = serde_json::json!(ApiDocument::openapi());
+    let paths =
+        ApiDocument::openapi().merge_from(leases::Paths::openapi()).merge_from(jobs::Paths::openapi());
+    let mut document = serde_json::json!(paths);
     schemas::complete(&mut document["components"]["schemas"]);
     operations::complete(&mut document);
     // The order must not depend on the features of serde_json.

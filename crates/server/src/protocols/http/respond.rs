@@ -4,17 +4,18 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::wire::{Code, Problem};
+use auth::identity::Caller;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::Uri;
 use axum::response::Response;
+use axum::response::sse::Event;
 use input::message::clean;
 use lease::WAIT_DEFAULT;
 use replica::Absence;
 use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 
-use crate::identity::Caller;
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
@@ -143,4 +144,15 @@ impl Drop for CancelGuard {
     fn drop(&mut self) {
         self.0.leave();
     }
+}
+
+pub(super) fn server_sent_event(name: &str, data: &impl serde::Serialize) -> Event {
+    with_data(Event::default().event(name), data)
+}
+
+pub(super) fn with_data(event: Event, data: &impl serde::Serialize) -> Event {
+    event.data(serde_json::to_string(data).map(input::json::escape).unwrap_or_else(|error| {
+        debug_assert!(false, "events always serialize to JSON: {error}");
+        "{}".to_owned()
+    }))
 }

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use api::wire::{Overview, RecentStatus};
+use auth::identity::{Operation, Scope};
 use axum::extract::State;
 use axum::response::Response;
+use member::peers::Query;
+use os::clock::wall_seconds;
 use serde::Serialize;
 use tokio::sync::mpsc::Receiver;
 use utoipa::ToSchema;
 
 use super::health::why_not;
 use crate::diagnostics::Diagnostics;
-use crate::identity::{Operation, Scope};
 use crate::metrics::{Sample, SelfReport};
-use crate::os::clock::wall_seconds;
-use crate::peers::Query;
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::{json_or_problem, problem};

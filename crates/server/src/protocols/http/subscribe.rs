@@ -14,7 +14,7 @@ use futures_util::stream::{self, StreamExt as _};
 use tokio::sync::{Notify, watch};
 
 use super::heartbeat::UNBUFFERED;
-use super::server_sent::event;
+use super::respond::server_sent_event;
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
@@ -44,11 +44,12 @@ pub(super) async fn subscribe(State(protocols): State<RouterState>, context: Req
     let rest = stream::unfold(Some(hints), |hints| async {
         let mut hints = hints?;
         Some(match hints.next().await {
-            Ok(next) => (event("hints", &next), Some(hints)),
-            Err(error) => (event("error", &error), None),
+            Ok(next) => (server_sent_event("hints", &next), Some(hints)),
+            Err(error) => (server_sent_event("error", &error), None),
         })
     });
-    let events = stream::iter([event("subscribed", &subscribed)]).chain(rest).map(Ok::<_, Infallible>);
+    let events =
+        stream::iter([server_sent_event("subscribed", &subscribed)]).chain(rest).map(Ok::<_, Infallible>);
     ([UNBUFFERED], Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE))).into_response()
 }
 

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::wire::{Code, ErrorBody, Event, Problem, Watch, What};
+use auth::identity::Caller;
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use axum::response::sse::{self, KeepAlive, Sse};
@@ -27,9 +28,7 @@ use lease::Quoted;
 use tokio::sync::{Notify, oneshot};
 
 use super::heartbeat::UNBUFFERED;
-use super::respond::read_query;
-use super::server_sent::{self, with_data};
-use crate::identity::Caller;
+use super::respond::{self, read_query, with_data};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
@@ -183,5 +182,5 @@ fn to_sse(event: &Event) -> sse::Event {
 }
 
 fn error_event(error: &Problem) -> sse::Event {
-    server_sent::event("error", error)
+    respond::server_sent_event("error", error)
 }

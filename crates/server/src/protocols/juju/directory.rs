@@ -10,7 +10,6 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::os::upkeep;
 use crate::service::{PeerQuery, Service};
 
 /// A member that has answered is asked again after this many rounds of upkeep: 10 s.
@@ -69,7 +68,7 @@ impl Directory {
             self.answers.send_modify(|answers| answers.retain(|id, _| ids.contains(id)));
             ids.retain(|id| round == 0 || !self.answers.borrow().contains_key(id));
             join_all(ids.into_iter().map(|id| self.ask(service, id))).await;
-            upkeep::due().await;
+            os::due().await;
         }
     }
 

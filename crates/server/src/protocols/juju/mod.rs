@@ -7,7 +7,7 @@
 //!
 //! * It is off by default (`juju.enabled`, `--juju`), because it accepts WebSockets from clients
 //!   that have not yet authenticated.
-//! * [`crate::identity::authorize`] checks every operation.
+//! * [`auth::identity::authorize`] checks every operation.
 //! * A client is disconnected if it sends invalid JSON, or fails to log in, ping or read. Its waits
 //!   are cancelled.
 //! * A failover of up to 10 s causes no error and closes no connection, because Juju's clients
@@ -16,7 +16,6 @@
 
 mod close_signal;
 mod directory;
-mod outage;
 mod retry;
 mod service;
 mod state;
@@ -35,12 +34,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use juju::apiserver::Connection;
+use member::connection_limit::Permit;
 
 use super::RouterState;
 use super::authentication::ConnectionInfo;
 use super::http::fallbacks::not_found;
 use super::websocket::{self, Upgrade};
-use crate::connection_limit::Permit;
 pub(crate) use directory::Listeners;
 use directory::Port;
 use service::JujuService;

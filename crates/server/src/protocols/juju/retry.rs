@@ -14,7 +14,7 @@ use lease::DEADLINE_DEFAULT;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::close_signal::CloseSignal;
-use super::outage::Outage;
+use super::state::Outage;
 use crate::service::unanswered;
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);

@@ -6,8 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use api::calls::{Call, Reply};
 use api::wire::{Code, Problem, Wait};
+use auth::bindings::Mismatch;
+use auth::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use juju::apiserver::{self, Change, LoginError};
 use lease::{CLAMP, DEADLINE_DEFAULT, Role};
+use member::connection_limit::Permit;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
@@ -16,8 +19,6 @@ use super::directory::Port;
 use super::retry::{Backoff, is_failover, through_failover};
 use super::state::JujuState;
 use super::throttle::LoginPermit;
-use crate::connection_limit::Permit;
-use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::respond::CancelGuard;
 use crate::protocols::session::SessionGuard;
@@ -193,9 +194,9 @@ impl apiserver::Service for JujuService {
                 }
                 match principal.source {
                     Source::Token(id) => AuthFailure::AnotherTag(id),
-                    Source::Jwt { .. } => AuthFailure::Unbound(crate::bindings::Mismatch::Invalid(
-                        "the JWT is not for the tag of this login",
-                    )),
+                    Source::Jwt { .. } => {
+                        AuthFailure::Unbound(Mismatch::Invalid("the JWT is not for the tag of this login"))
+                    }
                     Source::Certificate { .. } | Source::Sidecar | Source::Login { .. } | Source::Unasked => {
                         AuthFailure::Nameless
                     }

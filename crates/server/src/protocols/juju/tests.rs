@@ -4,13 +4,14 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use lease::{Outcome, Refusal};
+use member::config::Config;
+use member::connection_limit::ConcurrencyLimit;
 use replica::{Answer, Reading, Unavailable};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 use super::*;
-use crate::connection_limit::ConcurrencyLimit;
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::listen;
 use crate::protocols::{GoAway, Registry, SessionTimeouts, origin, router};
@@ -43,7 +44,7 @@ impl Member {
             stall_after: 10 * second,
             going_for: second,
         };
-        let config = crate::Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
+        let config = Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
         let listeners = Listeners { clients: config.listen, dedicated: None };
         let sessions = Arc::new(Registry::default());
         let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1));

@@ -13,8 +13,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::config::Throttle;
-use crate::rate_limit::{Rate, TokenBucket};
+use member::config::Throttle;
+use os::rate_limit::{Rate, TokenBucket};
 
 /// The login limiter of one member.
 #[derive(Debug)]
@@ -92,13 +92,6 @@ impl State {
     fn take_token(&mut self, now: Instant) -> bool {
         let rate = Rate { interval: self.set.ratelimit_rate, burst: self.set.ratelimit_max };
         rate.burst == 0 || self.bucket.take(rate, now).is_ok()
-    }
-}
-
-impl Throttle {
-    fn pause(&self, random: u32) -> Duration {
-        let spread = self.login_max_pause.saturating_sub(self.login_min_pause);
-        self.login_min_pause + spread.mul_f64(f64::from(random) / f64::from(u32::MAX))
     }
 }
 

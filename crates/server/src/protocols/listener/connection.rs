@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use auth::tls::Issuer;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::{StatusCode, Version};
@@ -27,17 +28,16 @@ use hyper::body::{Body as _, Frame, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
+use member::connection_limit::Permit;
+use os::log::LogLimiter;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 
 use super::overflow;
 use super::transport::Transport;
-use crate::connection_limit::Permit;
-use crate::log::LogLimiter;
-use crate::protocols::activity::{Activity, RequestGuard};
 use crate::protocols::authentication::ConnectionInfo;
 use crate::protocols::head::{self, HEAD_BYTES_MAX, HTTP2_DECODED_BYTES_MAX};
-use crate::tls::Issuer;
+use crate::protocols::idle::{IdleTimer, RequestGuard};
 
 /// How long a connection stays open without a request.
 const IDLE_MAX: Duration = Duration::from_secs(10);
@@ -90,7 +90,7 @@ pub(crate) fn http(limits: PortLimits) -> Builder<TokioExecutor> {
         // connection after 20 of them. They take no more memory than as many open streams.
         .max_pending_accept_reset_streams(limits.streams_max as usize)
         // jetcd sends a watch's request after it has cancelled the stream, and h2 answers with a
-        // reset. By default, it closes the connection after 1,024. `read_budget` limits floods instead.
+        // reset. By default, it closes the connection after 1,024. `ReadBudget` limits floods instead.
         .max_local_error_reset_streams(None)
         .max_header_list_size(HTTP2_DECODED_BYTES_MAX)
         .keep_alive_interval(Duration::from_secs(20))
@@ -115,7 +115,7 @@ struct Requests {
     router: TowerToHyperService<Router>,
     permit: Arc<Permit>,
     info: ConnectionInfo,
-    activity: Arc<Activity>,
+    idle_timer: Arc<IdleTimer>,
 }
 
 impl Connection {
@@ -125,20 +125,20 @@ impl Connection {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Connection { http, router, permit, info, limits, mut stop } = self;
-        let (peer, activity, is_overflow) = (info.peer, Activity::new(), permit.beyond().is_some());
-        let mut transport = Transport::new(stream, Arc::clone(&activity), Arc::clone(&permit));
+        let (peer, idle_timer, is_overflow) = (info.peer, IdleTimer::new(), permit.beyond().is_some());
+        let mut transport = Transport::new(stream, Arc::clone(&idle_timer), Arc::clone(&permit));
         if let Some(issuer) = issuer {
             transport.end_with(issuer, peer);
         }
         let requests =
-            Requests { router, permit: Arc::clone(&permit), info, activity: Arc::clone(&activity) };
+            Requests { router, permit: Arc::clone(&permit), info, idle_timer: Arc::clone(&idle_timer) };
         let mut connection = Box::pin(http.serve_connection_with_upgrades(TokioIo::new(transport), requests));
         let mut ended = tokio::select! {
             biased;
             ended = connection.as_mut() => Some(ended),
             () = tokio::time::sleep(overflow::WITHIN), if is_overflow => None,
             () = permit.refused.notified() => None,
-            () = idle_too_long(&activity, &permit, limits) => None,
+            () = idle_too_long(&idle_timer, &permit, limits) => None,
             _ = stop.wait_for(|stop| *stop) => None,
         };
         if ended.is_none() {
@@ -146,7 +146,7 @@ impl Connection {
             ended = tokio::select! {
                 biased;
                 ended = connection => Some(ended),
-                () = activity.idle_for(if is_overflow { overflow::WITHIN } else { CLOSE_WITHIN }) => None,
+                () = idle_timer.idle_for(if is_overflow { overflow::WITHIN } else { CLOSE_WITHIN }) => None,
             };
         }
         let Some(Err(error)) = ended else { return };
@@ -162,12 +162,12 @@ impl Connection {
 /// Completes when an idle connection must close. Above half of the connection limit, only a
 /// connection with an idle slot gets extra time. More would keep other clients out, and could exhaust
 /// the memory: an idle one takes 25 KB with TLS, and the default limit is made for sessions of 7 KB.
-async fn idle_too_long(activity: &Activity, permit: &Permit, limits: PortLimits) {
+async fn idle_too_long(idle_timer: &IdleTimer, permit: &Permit, limits: PortLimits) {
     let mut slot = None;
     loop {
-        activity.idle_for(IDLE_MAX).await;
-        let has_extra_time = activity.is_active_within(limits.idle_max)
-            || activity.is_authenticated_within(AUTHENTICATED_IDLE_MAX);
+        idle_timer.idle_for(IDLE_MAX).await;
+        let has_extra_time = idle_timer.is_active_within(limits.idle_max)
+            || idle_timer.is_authenticated_within(AUTHENTICATED_IDLE_MAX);
         let is_scarce = permit.is_scarce();
         slot = if is_scarce { slot.or_else(|| permit.idle_slot()) } else { None };
         if !has_extra_time || (is_scarce && slot.is_none()) {
@@ -191,9 +191,9 @@ impl hyper::service::Service<hyper::Request<Incoming>> for Requests {
         request.extensions_mut().insert(self.info.clone());
         // HTTP/2 gets no extra time: its idle connection can hold responses that were never read.
         if request.version() != Version::HTTP_2 {
-            request.extensions_mut().insert(Arc::clone(&self.activity));
+            request.extensions_mut().insert(Arc::clone(&self.idle_timer));
         }
-        let guard = self.activity.begin_request();
+        let guard = self.idle_timer.begin_request();
         Box::pin(self.router.call(request).map_ok(|response| with_guard(response, guard)))
     }
 }
@@ -235,15 +235,16 @@ impl hyper::body::Body for GuardedBody {
 
 #[cfg(test)]
 mod tests {
+    use auth::identity::{AccessControl, Principal};
+    use member::connection_limit::ConcurrencyLimit;
+
     use super::*;
-    use crate::connection_limit::ConcurrencyLimit;
-    use crate::identity::{AccessControl, Principal};
 
     #[tokio::test(start_paused = true)]
     async fn authenticated_connection_is_closed_after_five_minutes() {
-        let (activity, permit) = (Activity::new(), ConcurrencyLimit::new(10).enter().unwrap());
-        activity.record_authentication();
-        let mut closed = std::pin::pin!(idle_too_long(&activity, &permit, PortLimits::CLIENT));
+        let (idle_timer, permit) = (IdleTimer::new(), ConcurrencyLimit::new(10).enter().unwrap());
+        idle_timer.record_authentication();
+        let mut closed = std::pin::pin!(idle_too_long(&idle_timer, &permit, PortLimits::CLIENT));
         assert!(tokio::time::timeout(Duration::from_secs(299), &mut closed).await.is_err());
         assert!(tokio::time::timeout(IDLE_MAX, closed).await.is_ok());
     }
@@ -264,7 +265,7 @@ mod tests {
         assert_eq!(idle.len(), 20);
         for (permit, seconds) in [(&leaked[98], 10), (&open("billing/0".to_owned()), 120)] {
             let began = tokio::time::Instant::now();
-            idle_too_long(&Activity::new(), permit, PortLimits::ETCD).await;
+            idle_too_long(&IdleTimer::new(), permit, PortLimits::ETCD).await;
             assert_eq!(began.elapsed().as_secs(), seconds);
         }
     }
@@ -272,9 +273,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn each_port_has_its_idle_time() {
         for (limits, seconds) in [(PortLimits::CLIENT, 10), (PortLimits::ETCD, 120)] {
-            let (activity, permit) = (Activity::new(), ConcurrencyLimit::new(10).enter().unwrap());
+            let (idle_timer, permit) = (IdleTimer::new(), ConcurrencyLimit::new(10).enter().unwrap());
             let began = tokio::time::Instant::now();
-            idle_too_long(&activity, &permit, limits).await;
+            idle_too_long(&idle_timer, &permit, limits).await;
             assert_eq!(began.elapsed().as_secs(), seconds);
         }
     }

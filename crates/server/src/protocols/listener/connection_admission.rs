@@ -13,17 +13,17 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use auth::tls::HandshakeCounters;
 use lease::CONNECTIONS_PRESSED_A_SECOND;
+use member::connection_limit::ConcurrencyLimit;
+use os::system;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
 use super::connection::PortLimits;
 use super::handshake::Handshakes;
-use crate::connection_limit::ConcurrencyLimit;
-use crate::os::system;
 use crate::protocols::SessionTimeouts;
 use crate::service::Service;
-use crate::tls::HandshakeCounters;
 
 /// Unanswered keepalive probes after which a connection is closed.
 const TRIES: u32 = 3;

@@ -10,7 +10,7 @@
 //!
 //! A handshake needs a *slot* to start its key exchange, which limits the server's cryptographic
 //! work. A slow client loses its slot after 50 ms and continues its handshake without it. A member
-//! that is short of CPU time has fewer [`slots`], and a long [`queue`] lets new connections pass
+//! that is short of CPU time has fewer slots, and a long [`queue`] lets new connections pass
 //! overdue ones.
 //!
 //! An abandoned handshake costs 0.3 ms of CPU time, and occupies a slot for 50 ms. One address can
@@ -18,7 +18,6 @@
 //! 1,280 handshakes a second, and so fifty addresses.
 
 mod queue;
-mod slots;
 mod sources;
 #[cfg(test)]
 mod tests;
@@ -26,26 +25,25 @@ mod tests;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use api::wire::{Code, Problem};
+use auth::tls::{
+    ClientCertificate, ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, needs_p384,
+    resumable,
+};
 use futures_util::FutureExt;
 use lease::{HANDSHAKES_MAX, HANDSHAKES_OF_SOURCE_MAX};
+use os::log::LogLimiter;
 use rustls::ServerConfig;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use crate::log::LogLimiter;
 use crate::protocols::reply::raw_problem;
-use crate::tls::{
-    ClientCertificate, ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, needs_p384,
-    resumable,
-};
-use queue::BACKLOG_AFTER;
-use slots::Slots;
+use queue::{BACKLOG_AFTER, Permit, Queue};
 use sources::Sources;
 
 /// Timeout from accept to the end of the handshake.
@@ -280,5 +278,67 @@ fn log_no_tls(peer: SocketAddr) {
 fn log_failure(peer: SocketAddr, error: &io::Error) {
     if let Some(held_back) = FAILED.pass(Instant::now()) {
         tracing::warn!(%peer, %error, held_back, "a TLS handshake failed");
+    }
+}
+
+// Limits concurrent key exchanges by the time that they take.
+//
+// A request on an existing connection can wait for the key exchanges of all slots. Under a CPU
+// limit each takes longer, so there are fewer slots.
+
+/// How long the key exchanges of all slots may take together, on each thread.
+const BUDGET: Duration = Duration::from_millis(25);
+/// One address can occupy a slot with stalled handshakes, so the others need a second.
+const SLOTS_MIN: usize = 2;
+/// The inverse of a new sample's weight in the moving average.
+const SMOOTHING: u32 = 32;
+/// Limits the effect of one pause of the process. It is the usual period of a CPU limit.
+const SAMPLE_MAX: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+struct Slots {
+    queue: Arc<Queue>,
+    max: usize,
+    /// The moving average of a key exchange's duration, including waits for a processor.
+    average: Mutex<Duration>,
+}
+
+impl Slots {
+    fn new(max: usize) -> Slots {
+        Slots { queue: Queue::new(max), max, average: Mutex::default() }
+    }
+
+    async fn acquire(&self, accepted_at: Instant) -> Permit {
+        self.queue.acquire(accepted_at).await
+    }
+
+    fn count(&self) -> usize {
+        self.queue.limit()
+    }
+
+    /// Adapts the number of slots to the duration of a key exchange.
+    fn record(&self, took: Duration, threads: usize) {
+        let mut average = self.average.lock().unwrap_or_else(PoisonError::into_inner);
+        *average = (*average * (SMOOTHING - 1) + took.min(SAMPLE_MAX)) / SMOOTHING;
+        let fitting = usize::try_from(BUDGET.as_micros() / average.as_micros().max(1)).unwrap_or(self.max);
+        self.queue.set_limit(fitting.saturating_mul(threads).max(SLOTS_MIN).min(self.max));
+    }
+}
+
+#[cfg(test)]
+mod slots_tests {
+    use super::*;
+
+    #[test]
+    fn slots_follow_the_duration_of_key_exchanges() {
+        let slots = Slots::new(64);
+        for (micros, samples, expected) in
+            [(0, 1, 64), (60_000_000, 1, 8), (50_000, 50, 2), (6_000, 200, 4), (300, 200, 64)]
+        {
+            (0..samples).for_each(|_| slots.record(Duration::from_micros(micros), 1));
+            assert_eq!(slots.count(), expected, "after {samples} of {micros} us");
+        }
+        (0..200).for_each(|_| slots.record(Duration::from_millis(6), 3));
+        assert_eq!(slots.count(), 12);
     }
 }

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use hyper_util::service::TowerToHyperService;
+use member::connection_limit::ConcurrencyLimit;
+use os::log::LogLimiter;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
@@ -13,8 +15,6 @@ use super::connection::{Connection, http};
 use super::connection_admission::ConnectionAdmission;
 use super::handshake::send_and_close;
 use super::overflow::{OVERFLOW_MAX, full, log_rejection};
-use crate::connection_limit::ConcurrencyLimit;
-use crate::log::LogLimiter;
 use crate::protocols::authentication::ConnectionInfo;
 use crate::protocols::reply::raw_problem;
 
@@ -37,7 +37,7 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // A restart must not wait for old connections to leave `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
-    crate::os::system::check_port_is_free(address)?;
+    os::system::check_port_is_free(address)?;
     socket.bind(address)?;
     socket.listen(LISTEN_BACKLOG)
 }

@@ -6,7 +6,6 @@ pub(crate) mod connection_admission;
 pub(crate) mod handshake;
 pub(crate) mod listen;
 pub(super) mod overflow;
-mod read_budget;
 #[cfg(test)]
 mod tests;
 pub(super) mod transport;

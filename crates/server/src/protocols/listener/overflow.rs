@@ -25,9 +25,9 @@ use axum::extract::Request;
 use axum::http::Version;
 use axum::http::header::CONNECTION;
 use axum::response::{IntoResponse, Response};
+use member::connection_limit::Permit;
+use os::log::LogLimiter;
 
-use crate::connection_limit::Permit;
-use crate::log::LogLimiter;
 use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_for_holders, is_public};
 use crate::protocols::exceeded::{Exceeded, RETRY_AFTER};
 use crate::protocols::reply::problem;

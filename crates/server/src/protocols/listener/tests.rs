@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
+use member::connection_limit::ConcurrencyLimit;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::time::{sleep, timeout};
 
 use super::connection::{PortLimits, http};
 use super::transport::Transport;
-use crate::connection_limit::ConcurrencyLimit;
-use crate::protocols::activity::Activity;
+use crate::protocols::idle::IdleTimer;
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -37,7 +37,7 @@ fn closed_watch(stream: u32) -> Vec<u8> {
 
 async fn connect(limits: PortLimits) -> DuplexStream {
     let (mut client, server) = tokio::io::duplex(4_096);
-    let transport = Transport::new(server, Activity::new(), ConcurrencyLimit::new(1).enter().unwrap());
+    let transport = Transport::new(server, IdleTimer::new(), ConcurrencyLimit::new(1).enter().unwrap());
     let router = TowerToHyperService::new(axum::Router::new());
     tokio::spawn(http(limits).serve_connection(TokioIo::new(transport), router).into_owned());
     // A preface in pieces must count too.

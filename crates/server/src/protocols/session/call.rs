@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 
 use api::calls::{Call, ClientFrame, Reply, ServerFrame};
 use api::wire::{Cancel, Code, Problem, Step, Watch};
+use auth::identity::Caller;
 
-use super::feed::Feed;
-use super::outbox::{Kind, Outbox};
-use crate::identity::Caller;
+use super::outbox::{Feed, Kind, Outbox};
 use crate::service::{CANCEL_SLACK, CallResult, PendingWait, Responder, Service, response_timeout};
 
 /// Timeout for starting a watch.

@@ -16,10 +16,7 @@
 //! * An idle session is small: it has one timer and no buffers.
 
 mod call;
-mod claims_only;
-mod feed;
 mod outbox;
-mod pings;
 mod registry;
 mod short;
 mod task;
@@ -36,10 +33,7 @@ use axum::extract::State;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::response::{IntoResponse as _, Response};
 use input::message::clean;
-
-pub(crate) use outbox::GoAway;
-pub(crate) use registry::Registry;
-pub(super) use registry::{Disconnect, SessionGuard};
+use member::connection_limit::Permit;
 
 use self::short::ShortSession;
 use super::RouterState;
@@ -47,7 +41,10 @@ use super::authentication::RequestContext;
 use super::exceeded::{Exceeded, RETRY_AFTER};
 use super::reply::problem;
 use super::websocket::{self, Upgrade};
-use crate::connection_limit::Permit;
+
+pub(crate) use outbox::GoAway;
+pub(crate) use registry::Registry;
+pub(super) use registry::{Disconnect, SessionGuard};
 
 /// How long a new session waits for a newly joined member to receive the cluster's state. This is
 /// shorter than a client's timeout for one endpoint.

@@ -17,13 +17,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::Instant;
 
-use api::wire::{Code, Problem};
+use api::calls::Hints;
+use api::wire::{Code, Events, Problem, Push};
 use lease::{
     SESSION_CALLS_MAX, SESSION_READS_MAX, SESSION_STEPS_MAX, SESSION_WAITS_MAX, SESSION_WATCHES_MAX, Ttl,
 };
 
-use super::feed::Feed;
-use crate::service::{CANCEL_SLACK, CallResult, PendingWait, retry_after_ms};
+use crate::service::{
+    CANCEL_SLACK, CallResult, PendingWait, SubscriptionHandle, WatchHandle, retry_after_ms,
+};
 
 /// Capacity that an empty queue may keep, so that a burst does not leave a session large.
 const KEPT_CAPACITY: usize = 16;
@@ -457,6 +459,34 @@ fn quota_exceeded(what: &str, limit: usize) -> Problem {
     );
     Problem::new(Code::Overloaded, message)
         .retry_after_ms(retry_after_ms(Ttl::from_millis(200), rand::random()))
+}
+
+/// The most events or hints in a frame.
+const ITEMS_PER_FRAME: usize = 256;
+
+/// Dropping it ends the call. Both kinds count as watches of the session.
+pub(super) enum Feed {
+    Watch(WatchHandle),
+    Subscription(SubscriptionHandle),
+}
+
+impl Feed {
+    /// The next push of call `id`, if it has one, and whether more is ready.
+    ///
+    /// # Errors
+    /// The call has ended.
+    pub(super) fn pull(&self, id: u64) -> Result<(Option<Push>, bool), Problem> {
+        Ok(match self {
+            Feed::Watch(watch) => {
+                let (events, more) = watch.pull(ITEMS_PER_FRAME)?;
+                ((!events.is_empty()).then_some(Push::Events(Events { id, events })), more)
+            }
+            Feed::Subscription(subscription) => {
+                let (hints, more) = subscription.pull(ITEMS_PER_FRAME)?;
+                ((!hints.is_empty()).then_some(Push::Hints(Hints { id, hints })), more)
+            }
+        })
+    }
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use auth::identity::Caller;
+use member::connection_limit::ConcurrencyLimit;
 use tokio::sync::Notify;
 
 use super::outbox::{GoAway, Outbox};
 use super::short;
-use crate::connection_limit::ConcurrencyLimit;
-use crate::identity::Caller;
 
 /// A long-lived connection of any protocol that accepts go-away notices.
 pub(in crate::protocols) trait Disconnect: Send + Sync {

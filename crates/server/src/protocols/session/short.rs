@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use api::calls::Call;
 use api::wire::{Problem, Step};
 use lease::Ttl;
+use member::connection_limit::Permit;
 
-use crate::connection_limit::Permit;
 use crate::protocols::exceeded::Exceeded;
 
 /// The most short sessions. The other overflow connections remain for probes and operators.

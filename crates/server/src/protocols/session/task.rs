@@ -1,24 +1,23 @@
 //! The session protocol's part of the WebSocket loop: calls, replies, pings and go-away notices.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::task::Context;
 use std::time::{Duration, Instant};
 
-use api::calls::binary;
-use api::calls::{ClientFrame, Reply, ServerFrame};
+use api::calls::{ClientFrame, Reply, ServerFrame, binary};
 use api::websocket::{FrameError, Message, Opcode};
 use api::wire::{Code, Problem, Push};
+use auth::bindings::Mismatch;
+use auth::identity::{Caller, Source};
 use axum::extract::ws::close_code;
 use lease::Ttl;
+use member::connection_limit::Permit;
 use replica::Absence;
 
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
 use super::short::ShortSession;
-use super::{SessionTimeouts, call, claims_only, pings};
-use crate::bindings::Mismatch;
-use crate::connection_limit::Permit;
-use crate::identity::{Caller, Source};
+use super::{SessionTimeouts, call};
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 use crate::protocols::{RouterState, json};
 use crate::service::{CANCEL_SLACK, CallResult, Service, retry_after_ms, unanswered};
@@ -119,8 +118,7 @@ impl Session {
     }
 
     fn next_ping(&self) -> Option<Instant> {
-        let due =
-            || pings::due(self.socket.last_activity, self.times.ping_every, self.guard.registry.count());
+        let due = || ping_due(self.socket.last_activity, self.times.ping_every, self.guard.registry.count());
         (!self.pinged && !self.socket.is_closing()).then(due)
     }
 
@@ -202,9 +200,9 @@ impl Session {
 
     fn on_text(&mut self, text: &str, now: Instant) {
         if let Some(after) = self.service.claims_retry_after(&self.caller)
-            && let Some(id) = claims_only::frame_id(text)
+            && let Some(id) = frame_id(text)
         {
-            let problem = self.service.reject_claims(&self.caller, after, || claims_only::count(text));
+            let problem = self.service.reject_claims(&self.caller, after, || count_claims(text));
             return self.reject_frame(Some(id), problem);
         }
         match json::read_text(text) {
@@ -413,5 +411,91 @@ impl Drop for Session {
         // Waits that are not ended here would leak.
         self.outbox.cancel_all().into_iter().for_each(|(_, waiting)| waiting.leave());
         self.outbox.end_watches();
+    }
+}
+
+// Recognizes a bulk frame of claims without parsing it.
+//
+// A member whose claim queue is full rejects such a frame as a whole. Parsing would be nearly all
+// of that work, and other sessions' extends would wait for it.
+
+/// Returns the id of a bulk frame that can contain no other steps than claims. Only compact JSON
+/// that starts with the id is recognized. The frame is not validated.
+pub(super) fn frame_id(text: &str) -> Option<u64> {
+    let (id, rest) = text.strip_prefix(r#"{"id":"#)?.split_once(',')?;
+    let steps = rest.strip_prefix(r#""call":{"bulk":[{"claim":"#)?;
+    // An escape sequence could spell the name of a step.
+    let may_have_others = [r#"extend""#, r#"release""#, r"\u"].iter().any(|word| steps.contains(word));
+    if may_have_others { None } else { id.parse().ok() }
+}
+
+/// The number of claims in a frame that [`frame_id`] recognizes.
+pub(super) fn count_claims(text: &str) -> usize {
+    text.matches(r#""claim":"#).count()
+}
+
+// When idle sessions are pinged.
+//
+// Waking a thread costs several times as much as a ping, so sessions are pinged in groups. The ping
+// is also slightly early: a client with the same interval then hears from the member in time, and
+// sends no ping of its own.
+
+/// An average group has up to about this many sessions. A larger one would delay extends.
+const GROUP_MAX: usize = 128;
+/// The fewest groups in one interval. A ping is early by one to two such parts of the interval.
+const GROUPS_MIN: usize = 32;
+
+static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+/// When to ping a session whose client was last heard at `heard`.
+pub(super) fn ping_due(heard: Instant, interval: Duration, sessions: usize) -> Instant {
+    // With powers of two, the groups' times still coincide while the number of sessions changes.
+    let groups = (sessions / GROUP_MAX).max(GROUPS_MIN).next_power_of_two();
+    let step = (interval.as_nanos() as u64 / groups as u64).max(1);
+    let latest = heard + interval - interval / GROUPS_MIN as u32;
+    latest - Duration::from_nanos(latest.saturating_duration_since(*EPOCH).as_nanos() as u64 % step)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use api::calls::{Call, ClientFrame};
+    use api::wire::Step;
+
+    use super::*;
+
+    #[test]
+    fn only_frames_of_claims_are_recognized() {
+        let claim = r#"{"claim":{"name":"claim","holder":"h"}}"#;
+        let others = ["extend", "release", r"ext\u0065nd"]
+            .map(|kind| format!(r#"{{ "{kind}" : {{"name":"a","token":"1"}}}}"#));
+        for step in others.iter().map(String::as_str).chain([claim]) {
+            let text = format!(r#"{{"id":7,"call":{{"bulk":[{claim},{step}]}}}}"#);
+            let frame: ClientFrame = serde_json::from_str(&text).unwrap();
+            let Call::Bulk(steps) = frame.call else { panic!("{text}") };
+            // A new kind of step needs its word in `frame_id`.
+            let expected = match steps[1] {
+                Step::Claim(_) => Some((7, 2)),
+                Step::Extend(_) | Step::Release(_) => None,
+            };
+            assert_eq!(frame_id(&text).map(|id| (id, count_claims(&text))), expected, "{text}");
+        }
+        assert_eq!(frame_id(r#"{"id":7,"call":{"bulk":[]}}"#), None);
+    }
+
+    #[test]
+    fn sessions_are_pinged_early_and_in_small_groups() {
+        let interval = Duration::from_secs(20);
+        for sessions in [3_000, 200_000] {
+            let mut groups = BTreeMap::new();
+            for number in 0..sessions {
+                let heard = *EPOCH + interval / sessions * number;
+                let at = ping_due(heard, interval, sessions as usize);
+                assert!((18_700..19_500).contains(&(at - heard).as_millis()));
+                *groups.entry(at).or_insert(0) += 1;
+            }
+            assert!((GROUP_MAX / 2..=GROUP_MAX).contains(groups.values().max().unwrap()));
+        }
     }
 }

@@ -4,16 +4,16 @@
 use std::task::Waker;
 
 use api::calls::Reply;
+use auth::identity::Caller;
+use member::config::{Config, Flags};
+use member::connection_limit::ConcurrencyLimit;
+use member::store::Store;
 use serde_json::{Value, json};
 use support::until;
 
 use super::outbox::Outbox;
 use super::*;
-use crate::config::{Config, Flags};
-use crate::connection_limit::ConcurrencyLimit;
-use crate::identity::Caller;
 use crate::service::Service;
-use crate::store::Store;
 
 const SESSIONS: usize = 200_000;
 

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use api::calls::{Call, Reply};
 use api::wire::{Claim, Code, Get, Problem};
+use auth::identity::Caller;
 use openraft_rt_tokio::TokioRuntime;
+use os::clock::MachineClock;
 use replica::log::{MemoryDisk, UnprovableTail};
 use replica::{BootstrapMode, NoNetwork, Options, Parts, Unavailable, Window};
 use tokio::sync::oneshot;
 
-use crate::identity::Caller;
-use crate::os::clock::MachineClock;
 use crate::service::Service;
 
 struct World;

@@ -12,14 +12,14 @@
 
 use api::calls::Call;
 use api::wire::{Claim, Extend};
+use auth::identity::{Caller, Operation, Scope, authorize};
 use lease::{Holder, Instance, LeaseView, Table};
 
-use crate::identity::{Caller, Operation, Scope, authorize};
 use crate::service::{Service, parse};
 
 /// The instance of all holders that are identified by name. Other instances are random 64-bit
 /// numbers.
-pub(crate) const BY_NAME: u64 = api::JUJU_INSTANCE;
+pub(crate) const BY_NAME: u64 = juju::JUJU_INSTANCE;
 
 /// A claim without an instance or seq.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,10 +108,10 @@ mod tests {
     use std::sync::Arc;
 
     use api::calls::Reply;
+    use auth::identity::{Principal, Source};
     use lease::Ttl;
 
     use super::*;
-    use crate::identity::{Principal, Source};
     use crate::service::fake::Fake;
 
     struct Bench {

@@ -14,6 +14,7 @@
 use std::fmt;
 
 use api::wire::LeaseKeys;
+use auth::identity::{AccessDenied, CallPermit, Caller, Operation, Scope, authorize};
 use etcd::Write;
 use lease::batches::Command;
 use lease::keys::{self, Branch, Txn};
@@ -21,7 +22,6 @@ use lease::{Key, Namespace, Table, Token};
 use replica::{Answer, Proposal, TransferPolicy, Unavailable};
 use tokio::sync::oneshot;
 
-use crate::identity::{AccessDenied, CallPermit, Caller, Operation, Scope, authorize};
 use crate::service::Service;
 use crate::service::responder::answer_outcome;
 

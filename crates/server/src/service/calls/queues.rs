@@ -7,12 +7,12 @@ use api::wire::{
     Code, Contention, GetQueue, GrantAge, HeldSlot, LeaseQueue, ListQueues, PoolQueue, Problem, QueueSummary,
     QueuedWaiter,
 };
+use auth::identity::{Caller, Operation, Scope};
 use lease::{Filter, Key, LeaseView, POOL_SLOTS_MAX, Table, Time};
+use member::connection_limit::ConcurrencyLimit;
 use replica::{PoolView, QueueView, Unavailable, WaiterView};
 use serde::de::DeserializeOwned;
 
-use crate::connection_limit::ConcurrencyLimit;
-use crate::identity::{Caller, Operation, Scope};
 use crate::service::peer_query::{PeerQuery, QueuesQuery, admit};
 use crate::service::replies::{page, unavailable};
 use crate::service::{Service, parse, rights};

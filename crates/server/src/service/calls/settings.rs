@@ -1,4 +1,4 @@
-//! Changes the replicated settings by compare-and-set.
+//! Changes the replicated settings by compare-and-set, and has the call for namespaces.
 //!
 //! ```text
 //! read ─▶ set if the version is unchanged ─▶ read again, respond
@@ -6,20 +6,26 @@
 //!   └─────────┘
 //! ```
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Wake, Waker};
 
 use api::calls::Reply;
-use api::wire::{Code, Problem};
+use api::wire::{ChangeNamespaces, Code, NamespaceChange, Problem};
+use futures_util::future::BoxFuture;
 use lease::batches::Command;
-use lease::{Change, CredentialId, DEADLINE_DEFAULT, Outcome, Refusal, Settings, Ttl};
+use lease::{
+    Change, CredentialId, DEADLINE_DEFAULT, Namespace, NamespaceSettings, Outcome, RELEASE_COOLDOWN_MAX,
+    Refusal, Settings, Ttl,
+};
 use replica::{Answer, Proposal, Read, ReplyFn, Unavailable};
-use tokio::sync::oneshot::{self, error::RecvError};
+use tokio::sync::oneshot;
+use tokio::sync::oneshot::error::RecvError;
 
-use super::inline_task;
 use crate::metrics::limit_remedy;
+use crate::service::replies::convert::namespaces_of;
 use crate::service::replies::refusals::token_revoked;
 use crate::service::replies::unavailable;
-use crate::service::{Backend, CallResult, Responder, Service, unanswered};
+use crate::service::{Backend, CallResult, Responder, Service, parse, unanswered};
 
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
@@ -73,7 +79,7 @@ impl SettingsUpdate {
     /// Applies the change and responds with the new settings. The change completes, and is audited,
     /// even if the caller goes away.
     pub(in crate::service) fn begin(self, responder: impl Responder) {
-        inline_task::start(async move {
+        start_inline(async move {
             if let Ok(result) = Arc::new(self).run().await {
                 responder.respond(result);
             }
@@ -172,4 +178,108 @@ pub(in crate::service) fn show(
         Err(why) => responder.respond(CallResult::Unavailable(why)),
     });
     backend.read(Read { stale: false, deadline, reply });
+}
+
+// Runs a future on whichever thread wakes it, without a runtime.
+//
+// Such a future continues inside the replica's callback. So the steps of several calls reach the
+// replica in the order of its replies, and a shutdown cannot drop a call that the replica has
+// answered. Tasks of the runtime promise neither. Like a callback, the future must not block.
+
+/// Runs `future` until it first waits. Each wake-up continues it.
+pub(super) fn start_inline(future: impl Future<Output = ()> + Send + 'static) {
+    // Otherwise tokio would postpone a step when the waking task has used up its budget.
+    let future = Box::pin(tokio::task::unconstrained(future));
+    Arc::new(InlineTask(Mutex::new(State { future: Some(future), is_woken: false }))).wake();
+}
+
+struct InlineTask(Mutex<State>);
+
+struct State {
+    /// `None` while a thread polls it, and after its end.
+    future: Option<BoxFuture<'static, ()>>,
+    /// Whether a wake-up has come since the last poll began.
+    is_woken: bool,
+}
+
+impl InlineTask {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Wake for InlineTask {
+    fn wake(self: Arc<Self>) {
+        let waker = Waker::from(Arc::clone(&self));
+        let mut state = self.state();
+        state.is_woken = true;
+        let Some(mut future) = state.future.take() else { return };
+        while std::mem::take(&mut state.is_woken) {
+            // A waking thread may hold the table's lock, so it must not wait for this poll.
+            drop(state);
+            if future.as_mut().poll(&mut Context::from_waker(&waker)).is_ready() {
+                return;
+            }
+            state = self.state();
+        }
+        state.future = Some(future);
+    }
+}
+
+impl Service {
+    pub(in crate::service) fn namespaces(
+        &self,
+        credential: Option<CredentialId>,
+        request: ChangeNamespaces,
+        responder: impl Responder,
+    ) {
+        let parsed = || -> Result<_, Problem> {
+            let change = request.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
+            Ok((parse::deadline(request.deadline_ms)?, change.transpose()?))
+        };
+        match parsed() {
+            Ok((deadline, None)) => show(&self.backend, view, deadline, responder),
+            Ok((deadline, Some((namespace, change)))) => SettingsUpdate {
+                backend: Arc::clone(&self.backend),
+                changes: Box::new(move |settings| Ok(changes(settings, &namespace, &change))),
+                credential,
+                view,
+                deadline,
+            }
+            .begin(responder),
+            Err(problem) => responder.reject(problem),
+        }
+    }
+}
+
+fn view(settings: &Settings) -> CallResult {
+    CallResult::Reply(Reply::Namespaces(namespaces_of(settings)))
+}
+
+/// The changes of the settings; `None` if nothing would change.
+fn changes(settings: &Settings, namespace: &Namespace, change: &NamespaceChange) -> Option<Vec<Change>> {
+    let mut changes = Vec::new();
+    let limits = changed(settings.of(namespace), change);
+    if limits != settings.of(namespace) {
+        changes.push(Change::Namespace(namespace.clone(), Some(limits)));
+    }
+    let before = settings.release_cooldown_max(namespace);
+    let kept = if change.from_defaults { RELEASE_COOLDOWN_MAX } else { before };
+    let cooldown_max = change.release_cooldown_ms_max.map_or(kept, Ttl::from_millis);
+    if cooldown_max != before {
+        changes.push(Change::ReleaseCooldownMax(namespace.clone(), cooldown_max));
+    }
+    Some(changes).filter(|changes| !changes.is_empty())
+}
+
+/// Applies a change without validating it. The table checks the bounds.
+fn changed(before: NamespaceSettings, change: &NamespaceChange) -> NamespaceSettings {
+    let before = if change.from_defaults { NamespaceSettings::default() } else { before };
+    NamespaceSettings {
+        ttl_min: change.ttl_ms_min.map_or(before.ttl_min, Ttl::from_millis),
+        ttl_max: change.ttl_ms_max.map_or(before.ttl_max, Ttl::from_millis),
+        cooldown: change.cooldown_ms.map_or(before.cooldown, Ttl::from_millis),
+        leases_max: change.leases_max.unwrap_or(before.leases_max),
+        history_max: change.history_max.unwrap_or(before.history_max),
+    }
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use api::calls::{GetShards, ShardAdvice, ShardMove};
 use api::wire::Problem;
+use auth::identity::{Caller, Operation, Scope, authorize};
 use lease::{Holder, Key};
+use os::clock::wall_millis;
 
 use super::queues::no_leader;
-use crate::identity::{Caller, Operation, Scope, authorize};
-use crate::os::clock::wall_millis;
 use crate::service::peer_query::PeerQuery;
 use crate::service::{Service, parse};
 use crate::shards::{Plan, Slot, Snapshot, Waiter};

@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use api::calls::{Reply, Runner, StartRun, Started, Verdict};
 use api::wire::{Code, Problem, Span};
+use auth::identity::{AuditOutcome, Caller, Operation, Scope};
 use lease::batches::Command;
 use lease::job_records::JobChange;
 use lease::{Claim, GrantOptions, Key, Outcome, Quoted, RUNS_SINCE, Refusal, Token};
+use os::clock::wall_millis;
 use replica::{Answer, Proposal};
 use schedule::{
     JobState, RunnerRules, START_AGAIN_MS, Schedule, cluster_time, occurrence_of_cron, wrong_clock,
 };
 use tokio::sync::oneshot;
 
-use crate::identity::{AuditOutcome, Caller, Operation, Scope};
-use crate::os::clock::wall_millis;
 use crate::service::observation::ObservedClaim;
 use crate::service::replies::convert::end_of;
 use crate::service::replies::refusals::version_too_low;

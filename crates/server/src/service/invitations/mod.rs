@@ -14,21 +14,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::wire::{Code, InvitationChange, InvitationView, Invitees, Problem};
+use auth::identity::{
+    AuditOutcome, CallPermit, Caller, Operation, Principal, Scope, Secret, Source, hash_of_hex,
+};
 use lease::{
     Change, CredentialId, DEADLINE_DEFAULT, Invitation, InvitationPurpose, JOIN_TOKEN_LIFE_MAX, Settings,
 };
+use os::clock::wall_millis;
 use replica::{MemberChange, MemberView, is_address};
 use tokio::sync::oneshot;
 
-pub(crate) use rules::Applicant;
-use rules::{Roster, UNKNOWN};
-
 use super::replies::responses::member_change_failed;
 use super::{Service, unanswered};
-use crate::identity::{
-    AuditOutcome, CallPermit, Caller, Operation, Principal, Scope, Secret, Source, hash_of_hex,
-};
-use crate::os::clock::wall_millis;
+use rules::{Roster, UNKNOWN};
+
+pub(crate) use rules::Applicant;
 
 /// The pause between the leader's attempts to promote observers.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -158,7 +158,7 @@ impl InvitationService {
     /// While this member leads, promotes invited members, and deletes finished invitations.
     pub(crate) async fn pursue(self) {
         while !self.service.is_stopping() {
-            crate::os::upkeep::due().await;
+            os::due().await;
             if !self.stored().is_empty() && self.service.status().leads {
                 if let Err(why) = self.advance().await {
                     tracing::debug!(%why, "the invitations have to wait");

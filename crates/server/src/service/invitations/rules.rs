@@ -1,11 +1,10 @@
 //! Decides whom an invitation admits, and what the leader does for it. This module is pure.
 
 use api::wire::Invitees;
+use auth::identity::Secret;
 use lease::InvitationPurpose::{Replace, Servers, Voters};
 use lease::{Change, CredentialId, Invitation, Joiner, SecretHash, Settings};
 use replica::{MEMBERS_MAX, MemberChange, MemberView, VOTERS_MAX, is_address};
-
-use crate::identity::Secret;
 
 /// The members at one time.
 pub(super) struct Roster {

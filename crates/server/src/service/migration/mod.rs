@@ -30,6 +30,7 @@ use lease::{
     BATCH_COMMANDS_MAX, CLUSTER_VERSION_KNOWN, CLUSTER_VERSION_SERVED, Change, DEADLINE_DEFAULT, Outcome,
     RENAME_SINCE, Rename, Settings,
 };
+use member::error::ServeError;
 use replica::{Answer, Proposal, Unavailable};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
@@ -37,8 +38,6 @@ use tokio::time::{sleep, timeout};
 use self::spellings::OldSpellings;
 use self::survey::{Program, Survey};
 use super::{PeerQuery, Service};
-use crate::error::ServeError;
-use crate::os::upkeep;
 
 /// How long a request waits for the migration. Most starts need only a first leader.
 const REQUEST_WAITS: Duration = Duration::from_millis(1_500);
@@ -289,7 +288,7 @@ impl Service {
         while !self.is_stopping() && self.backend.status().rewinds == rewinds {
             let version = self.cluster_version();
             if version >= CLUSTER_VERSION_KNOWN {
-                upkeep::due().await;
+                os::due().await;
                 continue;
             }
             let survey = self.survey().await;

@@ -1,15 +1,14 @@
-//! Finds the stored texts that are not normalized ([`crate::spelling`]). This module is pure.
+//! Finds the stored texts that are not normalized ([`input::spelling`]). This module is pure.
 //!
 //! Only the data of release 0.1.0 has them. A text whose composed form is no valid name stays as it
 //! is: no call can name it, so no lease can conflict with it.
 
 use std::borrow::Cow;
 
+use input::spelling::composed;
 use lease::{
     Change, Holder, InvalidName, Key, Name, Namespace, RELEASE_COOLDOWN_MAX, Record, Rename, Settings, Table,
 };
-
-use crate::spelling::composed;
 
 /// What a table has in old spellings.
 pub(super) struct OldSpellings {

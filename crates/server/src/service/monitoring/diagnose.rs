@@ -13,16 +13,16 @@ use std::time::Duration;
 
 use api::wire::Problem;
 use futures_util::future::{OptionFuture, join_all};
+use member::peers::QUERY_MARK;
+use member::store::DatabaseProbe;
+use os::clock::wall_seconds;
 use replica::MemberView;
 use replica::metrics::{BUCKET_BOUNDS, Distribution};
 
 use super::Monitor;
 use crate::diagnostics::{CertificateState, Diagnostics, PeerState, Reachability, millis_rounded_up};
 use crate::metrics::{QueryError, SelfReport, Store};
-use crate::os::clock::wall_seconds;
-use crate::peers::QUERY_MARK;
 use crate::service::peer_query::{PeerQuery, admit};
-use crate::store::DatabaseProbe;
 
 /// Shorter than the timeout of a query, so that the result of a `CallBack` query arrives in time.
 const CALL_BACK_WITHIN: Duration = Duration::from_millis(700);

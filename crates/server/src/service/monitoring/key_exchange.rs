@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use auth::tls::{KeySet, TicketKeys};
 use futures_util::future::join_all;
 use rustls::pki_types::UnixTime;
 
 use crate::service::Service;
 use crate::service::peer_query::PeerQuery;
-use crate::tls::{KeySet, TicketKeys};
 
 /// Maintains this member's ticket keys.
 #[derive(Clone)]
@@ -34,7 +34,7 @@ impl KeyExchange {
             let due = peers.into_iter().filter(|peer| !delivered.contains_key(peer));
             let reached = join_all(due.map(|peer| self.exchange(peer, &own))).await;
             delivered.extend(reached.into_iter().flatten().map(|peer| (peer, own.clone())));
-            crate::os::upkeep::due().await;
+            os::due().await;
         }
     }
 

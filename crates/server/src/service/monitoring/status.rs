@@ -3,17 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::wire::{Overview, Problem};
+use activity::{ActivityReport, Viewer};
+use api::wire::{ApplicationUsage, LimitUsage, Overview, Problem};
 use futures_util::future::join_all;
-use lease::{InvitationPurpose, Jobs, Ttl};
+use lease::{InvitationPurpose, Jobs, Ttl, Usage};
+use os::clock::wall_seconds;
 use replica::{MemberChange, MemberView};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
-use super::{Monitor, limits};
-use crate::activity::{ActivityReport, Viewer};
-use crate::metrics::{self, Entry, KeyspaceUsage, Process, Resources, Sample, SelfReport, Store};
-use crate::os::clock::wall_seconds;
+use super::Monitor;
+use crate::metrics::{
+    self, Entry, KeyspaceUsage, Process, Resources, Sample, SelfReport, Store, keep_fullest,
+};
+use crate::service::Service;
 use crate::service::peer_query::{PeerQuery, admit};
 
 /// How long to wait for the leader's list of members, besides the round trips.
@@ -75,7 +78,7 @@ impl Monitor {
             expects_backups: self.service.expects_backups(),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
-            limits: limits::of_member(&self.service),
+            limits: limits_of_member(&self.service),
             jobs: Jobs::default(),
             job_views: Vec::new(),
             activity: ActivityReport::default(),
@@ -102,7 +105,7 @@ impl Monitor {
         // Each job has several series. On a client thread, encoding many of them would delay extends.
         let text = spawn_blocking(move || {
             let _turn = turn;
-            sample.limits.extend(limits::of_table(&service));
+            sample.limits.extend(limits_of_table(&service));
             let problems = service.known_problems();
             service.backend.peek(&mut |table, _| sample.jobs = table.jobs().clone());
             let activity = service.local_activity(&Viewer::default());
@@ -124,7 +127,7 @@ impl Monitor {
         let table_limits = spawn_blocking(move || {
             // The thread outlives a cancelled request, and must still count against the limit.
             let _permit = thread_permit;
-            limits::of_table(&service)
+            limits_of_table(&service)
         });
         own.limits.extend(table_limits.await.unwrap_or_default());
         Ok(metrics::overview(&own, self.collect_reports(report).await))
@@ -164,4 +167,46 @@ impl Monitor {
         );
         listed.await.ok()?.ok()
     }
+}
+
+/// The limits that this member's clients share.
+pub(super) fn limits_of_member(service: &Service) -> Vec<LimitUsage> {
+    let limits = service.access_control.shares.usage().into_iter().map(|usage| LimitUsage {
+        name: usage.name.to_owned(),
+        namespace: None,
+        member: Some(service.identity().1),
+        used: usage.used,
+        limit: usage.limit,
+        largest: usage.users.into_iter().next().map(largest_user),
+    });
+    limits.collect()
+}
+
+/// The fullest limits of the table. This takes too long for a client thread.
+pub(super) fn limits_of_table(service: &Service) -> Vec<LimitUsage> {
+    let mut all = Vec::new();
+    service.backend.peek(&mut |table, _| all = table.usage());
+    let mut limits: Vec<_> = all.iter().map(|usage| (usage, convert(usage))).collect();
+    keep_fullest(&mut limits, |(_, limit)| limit);
+    // Each limit takes the table's lock anew, so that the replica can apply entries in between.
+    for (usage, limit) in &mut limits {
+        service
+            .backend
+            .peek(&mut |table, _| limit.largest = table.largest_application(usage).map(largest_user));
+    }
+    limits.into_iter().map(|(_, limit)| limit).collect()
+}
+
+fn convert(usage: &Usage) -> LimitUsage {
+    LimitUsage {
+        name: usage.limit.as_str().to_owned(),
+        namespace: usage.namespace.as_ref().map(|namespace| namespace.as_str().to_owned()),
+        used: usage.used,
+        limit: usage.max,
+        ..LimitUsage::default()
+    }
+}
+
+fn largest_user((application, used): (String, u64)) -> ApplicationUsage {
+    ApplicationUsage { application, used }
 }

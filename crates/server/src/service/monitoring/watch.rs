@@ -7,17 +7,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use activity::{ActivityReport, Viewer};
 use api::wire::{ClusterStatus, ReportCrontab};
 use futures_util::future::join_all;
 use lease::{ProblemChange, ProblemId, ProblemPhase, Problems};
+use os::clock::wall_millis;
 use replica::Unavailable;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::Monitor;
-use crate::activity::{ActivityReport, Viewer};
 use crate::metrics::{self, Sample, SelfReport};
-use crate::os::clock::wall_millis;
 use crate::problems::{self, Finding, ProblemCode, Source, Tracker, members, work};
 use crate::service::calendars::lock;
 use crate::service::peer_query::{PeerQuery, Target};

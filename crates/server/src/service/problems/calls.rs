@@ -4,18 +4,18 @@ use api::calls::FinishRun;
 use api::wire::{
     Code, DismissProblem, GetOutput, JobOutput, ListProblems, Problem, ProblemList, ReportCrontab,
 };
+use auth::identity::{AuditOutcome, Caller, Operation, Scope, authorize};
+use input::spelling::composed;
 use lease::{Key, PROBLEM_CAUSE_BYTES_MAX, ProblemChange, ProblemId, ProblemStart, Quoted, Token, is_under};
+use os::clock::wall_millis;
 
-use crate::identity::{AuditOutcome, Caller, Operation, Scope, authorize};
 use crate::metrics::QueryError;
-use crate::os::clock::wall_millis;
 use crate::problems::{self, Output, ProblemCode, Subject};
 use crate::service::calendars::lock;
-use crate::service::calls::activity::viewer_of;
+use crate::service::observation::viewer_of;
 use crate::service::peer_query::{PeerQuery, ProblemQuery, admit};
 use crate::service::replies::page;
 use crate::service::{Service, parse, rights};
-use crate::spelling::composed;
 
 /// A crontab's report is forgotten after this time. Its machine repeats it every 20 s.
 const CRONTAB_KEPT_MS: u64 = 60_000;

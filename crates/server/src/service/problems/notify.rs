@@ -5,12 +5,12 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use auth::https;
 use axum::http::{Method, Request, header};
 use lease::{ProblemChange, ProblemId, ProblemRecord, Problems, Token};
+use member::config::SecretUrl;
 use serde::{Deserialize, Serialize};
 
-use crate::config::SecretUrl;
-use crate::https;
 use crate::problems::message::{Message, OUTPUTS_MAX};
 use crate::service::calendars::lock;
 use crate::service::peer_query::Target;

@@ -2,6 +2,7 @@
 
 use api::calls::Reply;
 use api::wire::{Blocked, Code, Counted, Ending, Free, Grant, Members, Problem, Released, Stale, Watching};
+use input::spelling::is_same;
 use lease::{GrantInfo, Outcome, Refusal, Revision, Time};
 use replica::{
     Answer, MemberChangeError, MemberView, Reading, TokenMismatch, Unavailable, WaitOutcome, WatchError,
@@ -10,13 +11,13 @@ use replica::{
 use super::convert::{
     checked, ends_of, free_lease, lease_of, lowered_cooldown_ms, member_of, page_of, tokens_of,
 };
-use super::refusals::token_revoked;
-use super::refusals::{foreign_token, hidden_token, not_waiting, not_yours, queued, refused, replaced};
+use super::refusals::{
+    foreign_token, hidden_token, not_waiting, not_yours, queued, refused, replaced, token_revoked,
+};
 use super::time::{aligned_ms, extend_after_ms, hold_ms};
 use super::unavailable::{stopping, unavailable, unknown};
 use crate::service::call_result::ClusterInfo;
 use crate::service::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
-use crate::spelling::is_same;
 
 impl CallResult {
     /// Converts the result to a reply. `random` supplies the jitter for extend and retry times.
@@ -54,7 +55,7 @@ impl CallResult {
             }
             CallResult::Members(changed, info) => members(changed, info, random()),
             CallResult::Tokens(credentials) => {
-                let now = u64::try_from(crate::os::clock::wall_seconds()).unwrap_or_default();
+                let now = u64::try_from(os::clock::wall_seconds()).unwrap_or_default();
                 Reply::Tokens(tokens_of(&credentials, now))
             }
             CallResult::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),

@@ -6,13 +6,13 @@ use std::sync::{Arc, mpsc};
 
 use api::calls::Reply;
 use api::wire::{Acquire, Check, Claim, Extend, Grant, Release};
+use auth::identity::{AccessControl, Audit, AuthFailure, Principal, Source};
 use futures_util::FutureExt;
 use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
 use serde_json::Value;
 
 use super::*;
-use crate::identity::{AccessControl, Audit, AuthFailure, Principal, Source};
 use crate::service::fake::Fake;
 
 /// A service with authentication and an audit log.

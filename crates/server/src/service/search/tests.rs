@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply};
 use api::wire::{Code, Count, List};
+use auth::identity::Caller;
 use lease::batches::Command;
 use lease::{Claim, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
 use replica::Proposal;
 
-use crate::identity::Caller;
 use crate::service::fake::Fake;
 use crate::service::{Backend, CallResult, Responder, Service};
 

@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use api::calls::{Hint, RegisterJob, Runner};
 use api::wire::{Code, Problem};
+use auth::identity::Caller;
 use lease::{Key, SCHEDULERS_MAX, SUBSCRIPTION_JOBS_MAX};
 use schedule::{Advice, HINT_AGAIN_MS, Schedule};
-
-use crate::identity::Caller;
 
 /// An idle job is read this often. Neither a snapshot nor a missed time reports a change.
 const SLEEP_MAX_MS: u64 = 60_000;

@@ -1,11 +1,11 @@
 //! The wording of the service's errors, in one golden file. `UPDATE_GOLDENFILES=1` rewrites it.
 
+use auth::identity::{LookupRateExceeded, Principal, Source};
 use lease::{Holder, Outcome, Refusal, Resource, Revision, Time, Token};
 use replica::{WaitOutcome, WatchError};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::identity::{LookupRateExceeded, Principal, Source};
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/service/tests/messages.txt");
 

@@ -9,8 +9,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use auth::identity::source_of;
+
 use super::queue::{Permit, Queue};
-use crate::identity::source_of;
 
 /// The sources that have a running or waiting handshake.
 #[derive(Debug)]

@@ -3,6 +3,8 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
+use auth::tls::{TlsFiles, client_port, provider};
+use member::setup::init::Init;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, version};
@@ -10,8 +12,6 @@ use tokio::net::TcpListener;
 use tokio_rustls::TlsConnector;
 
 use super::*;
-use crate::setup::init::Init;
-use crate::tls::{TlsFiles, client_port, provider};
 
 /// A server with one slot and `of_source` permits per source, and a client that trusts it.
 fn sides(folder: &Path, of_source: usize) -> (Handshakes, Arc<ClientConfig>) {

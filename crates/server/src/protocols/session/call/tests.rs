@@ -1,10 +1,10 @@
 //! Auditing of calls that exceed a session's quota, and the deadline of a cancelled acquire.
 
+use auth::identity::{AccessControl, Audit, Principal, Source};
 use lease::SESSION_WAITS_MAX;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::identity::{AccessControl, Audit, Principal, Source};
 use crate::service::fake::Fake;
 
 #[test]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use api::calls::Reply;
+use auth::identity::Caller;
 
 use super::*;
 use crate::service::Service;
@@ -132,7 +133,7 @@ fn mute() -> Arc<Service> {
 fn acquire(service: &Arc<Service>) -> PendingWait {
     let [namespace, name, holder] = ["default", "a", "h"].map(str::to_owned);
     let acquire = api::wire::Acquire { namespace, name, holder, ..Default::default() };
-    service.acquire(&crate::identity::Caller::anyone(), acquire, |_| {}).unwrap().0
+    service.acquire(&Caller::anyone(), acquire, |_| {}).unwrap().0
 }
 
 /// A grant may be in flight, so the call stays registered until its result or a second deadline.
@@ -160,7 +161,7 @@ fn direct_acquire_is_answered_after_its_cancel() {
     let (service, outbox, now) = (mute(), Outbox::new(), Instant::now());
     let [namespace, name, holder] = ["default", "a", "h"].map(str::to_owned);
     let direct = api::wire::Acquire { namespace, name, holder, direct: Some(true), ..Default::default() };
-    let direct = service.acquire(&crate::identity::Caller::anyone(), direct, |_| {}).unwrap().0;
+    let direct = service.acquire(&Caller::anyone(), direct, |_| {}).unwrap().0;
     let serial = outbox.begin(1, Kind::Wait, None).unwrap();
     outbox.attach(1, serial, direct, None);
     outbox.attach(2, outbox.begin(2, Kind::Wait, None).unwrap(), acquire(&service), None);
