@@ -21,12 +21,14 @@ stage suites --ci 'java node dashboard go' 'all clients, the data of all release
 stage rust --ci rust 'the Rust tests that are slow or need other programs'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
-stage slow --full 'properties rustdoc deny publish consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
-stage interop --full 'questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
-stage binaries --full builds 'the optimized binary'
-stage sweeps --full 'planted seeds fuzz' 'simulations with planted bugs and with new seeds; fuzzing'
-stage releases --full earlier 'the binary of the previous release'
-stage exclusive --full 'guard java-full java-torture sync-torture monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
+stage binaries --full 'fast earlier' 'an optimized binary, and that of the previous release'
+stage slow --full 'rustdoc deny kubelock' 'the slow tests of each suite; a first lease from the Debian package and the chart'
+stage interop --full 'questions postgresql monitoring' 'programs for etcd, Prometheus, PostgreSQL 14 and 18'
+stage exclusive --full 'upgrade java-full java-torture sync-torture database scenarios cuts' 'upgrades, and tests that need a quiet machine'
+stage planted --search 'planted-simulations planted-clients' 'each planted bug must be caught'
+stage searches --search 'seeds properties nights fuzz differential robustness spellings faults database-faults power-cuts weeks' 'new seeds, fuzzing and long runs'
+stage packages named 'publish consumers packaging' 'every package, the chart in Kubernetes, and the clients under Wine'
+stage benchmarks named 'benches bench-suites' 'the benchmarks give sound results; their speed is not judged'
 
 py='build python openssl procps'
 java='jdk maven'
@@ -44,8 +46,8 @@ part java-lints "$java" 'clients/java/run lint'
 part book 'build mdbook' docs/build
 part clippy '' clippy
 part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
-part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
-  'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
+part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus strace' \
+  "rust_tests 'binary(external) + test(slow::) + package(torture)'"
 part go "$py" 'in_memory clients/go/run'
 part node 'build node openssl' 'in_memory clients/node/run'
 part java "build $java openssl" 'in_memory clients/java/run'
@@ -53,56 +55,66 @@ part dashboard "$browser postgresql prometheus" 'tests/monitoring/run tour'
 part torture "$faults $clients" 'install_python; torture --each 4'
 part simulations cargo-nextest 'sim_tests run --no-fail-fast --status-level slow; simulate 0 1'
 
-part properties '' properties
 # With the examples, the dependencies have the same features as for clippy, and are not checked again.
 part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins --examples --no-deps --quiet'
 # `just deny` also checks advisories, which needs the internet.
 part deny cargo-deny 'cargo deny check --hide-inclusion-graph licenses bans sources'
+part kubelock "$py" 'fast clients/go/kubelock/run lint; fast clients/go/kubelock/run'
+part questions "$browser faketime postgresql prometheus strace" 'fast tests/monitoring/run questions'
+part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
+part fast build 'fast true'
+part earlier build 'tests/released/upgrade --only-build'
+part upgrade build tests/released/upgrade
+part java-full "build $java openssl" 'fast in_memory clients/java/run test -DexcludedGroups=none -Dtenure.keys=100000'
+part java-torture "$faults $py $java" 'install_python; fast torture --each 4 --clients rust,java'
+part sync-torture "$faults $py" 'install_python; fast torture --each 4 --clients rust,sync'
+part monitoring "$browser postgresql prometheus" 'fast tests/monitoring/run rest'
+part database "$faults root:postgresql" 'fast torture postgres'
+part scenarios "$faults root:postgresql" 'fast torture --scenarios'
+part cuts "$faults" 'fast torture cuts --runs 1'
+
+part planted-simulations cargo-nextest 'build_simulations; target/checked/leader_sim --planted; target/checked/cluster_sim --planted'
+part planted-clients "$py" 'fast tests/pytest tests/conformance -m search'
+# Each run of a search has a new $seed. A simulation prints the seed that fails: add it to tests/sim/regressions.
+part seeds cargo-nextest 'build_simulations; simulate $((seed * 100000)) 5'
+part properties '' properties
+part nights '' 'EXPLORER_NIGHTS=100000 PROPTEST_RNG_SEED=$seed cargo test --tests --quiet random_nights'
+part fuzz g++ 'tests/fuzz/run 10'
+part differential "$etcd" 'fast tests/pytest tests/system/etcd/differential -m search --seed=$seed'
+part robustness "$programs" 'fast tests/pytest tests/system/etcd/test_robustness.py -m search'
+part spellings "$py postgresql" 'fast tests/pytest tests/released -m search'
+part faults "$faults $clients" 'install_python; fast torture --seconds 120 --seed $seed'
+part database-faults "$faults root:postgresql" 'fast torture postgres --full'
+part power-cuts "$faults" 'fast torture cuts --runs 3'
+part weeks "$clients haproxy postgresql" 'fast tests/pytest tests/system/week -m "not slow" --seeds=$seed'
+
 part publish '' package_crates
 part consumers 'build node' 'clients/node/run consumers'
-part kubelock "$py" 'clients/go/kubelock/run lint; clients/go/kubelock/run'
-part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
-part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
-part builds build build_optimized
-part earlier build 'tests/released/upgrade --only-build'
-part fuzz g++ tests/fuzz/run
-part planted cargo-nextest 'build_simulations; target/checked/leader_sim --planted; target/checked/cluster_sim --planted'
-# A seed that fails is printed: add it to tests/sim/regressions.
-part seeds cargo-nextest 'build_simulations; simulate $(($(date +%s) * 100000)) 25'
-part upgrade build tests/released/upgrade
-part guard 'python valgrind' 'build_optimized; tests/pytest tests/system/guard'
-part java-full "build $java openssl" 'in_memory clients/java/run test -DexcludedGroups=none -Dtenure.keys=100000'
-part java-torture "$faults $py $java" 'install_python; torture --each 4 --clients rust,java'
-part sync-torture "$faults $py" 'install_python; torture --each 4 --clients rust,sync'
-part monitoring "$browser postgresql prometheus" 'tests/monitoring/run --quick'
-part benches 'build etcd-server postgresql procps redis-server strace' benches
-part database "$faults root:postgresql" 'torture_optimized postgres --full'
-part scenarios "$faults root:postgresql" 'torture_optimized --scenarios'
-part cuts "$faults" 'torture_optimized cuts --runs 3'
+part packaging "$clients $packaging etcd-server postgresql wine64" 'fast tests/pytest tests/system/{install,kubernetes,windows} -m packaging'
+part benches 'build etcd-server postgresql procps redis-server strace' 'cargo nextest run --no-fail-fast -p tenure-bench'
+part bench-suites "$clients $peers $programs micromamba valgrind" bench_suites
 
+gate='not search and (not packaging or first_lease)'
 # Each Python suite has a part for each tier. The long ones go to the front, for a run without target/times.
 suites_at_once=3
 for folder in tests/system/[a-z]*/ clients/python/tests tests/released tests/conformance; do
   name=$(basename "${folder%/tests}")
-  # That suite tests a release's packages: see docs/internals/releasing.md.
-  [ "$name" != release ] || continue
+  # These suites test only a release's packages: see docs/internals/releasing.md.
+  [[ $name != release && $name != windows ]] || continue
   part "$name.ci" "$clients $etcd curl haproxy micromamba nginx redis-server root:iproute2" "suite $folder 'not slow'"
-  part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server root:tzdata wine64" "suite $folder 'slow and not exclusive'"
-  part "$name.exclusive" "$clients $packaging debian-archive-keyring haproxy nginx postgresql redis-server root:tzdata" "suite $folder exclusive"
+  part "$name.slow" "$clients $packaging etcd-server haproxy nginx postgresql redis-server root:tzdata" "fast suite $folder 'slow and not exclusive and $gate'"
+  part "$name.exclusive" "$clients $packaging debian-archive-keyring haproxy nginx postgresql redis-server root:tzdata" "fast suite $folder 'exclusive and $gate'"
   case $name in
     conformance | released | python | week) steps[suites]="$name.ci ${steps[suites]}" ;;
     *) steps[suites]+=" $name.ci" ;;
   esac
   case $name in
-    guard) ;; # It has a part of its own.
-    etcd | peers) steps[interop]="$name.slow ${steps[interop]}" needs[$name.slow]="$programs $peers" ;;
+    etcd) steps[interop]="$name.slow ${steps[interop]}" needs[$name.slow]="$programs etcd-server" ;;
     conformance | install | kubernetes) steps[slow]="$name.slow ${steps[slow]}" ;;
     *) steps[slow]+=" $name.slow" ;;
   esac
   steps[exclusive]+=" $name.exclusive"
 done
-# It comes last, so that the part `earlier` has time to build its binary.
-steps[exclusive]+=' upgrade'
 
 # The groups of files in resume.sh that cannot change a part's result. The default is `pages`.
 ignore() { # groups, parts
@@ -110,10 +122,10 @@ ignore() { # groups, parts
   for name in "${@:2}"; do ignores[$name]=$1; done
 }
 ignore '' quick book
-ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny publish builds earlier fuzz planted seeds upgrade database scenarios cuts
+ignore 'pages python go node java deploy' clippy doctests simulations rustdoc deny fast earlier upgrade database scenarios cuts
 ignore 'pages go node java deploy' python.{ci,slow,exclusive} sync-torture
 ignore 'pages python node java deploy' go kubelock
-ignore 'pages python go java deploy' node consumers
+ignore 'pages python go java deploy' node
 ignore 'pages python go node deploy' java java-full
 ignore 'pages rust python go node deploy' java-lints
 ignore 'pages python go node java' dashboard monitoring questions
@@ -126,7 +138,6 @@ part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxi
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m "slow and not exclusive"; clients/node/run consumers'
 part released "$py postgresql" 'tests/pytest tests/released'
 part etcd "$etcd" 'tests/pytest tests/system/etcd -m "not slow"'
-part differential "$etcd" 'tests/pytest tests/system/etcd/{differential,limits}'
 part programs "$programs" 'tests/pytest tests/system/etcd/programs'
 part patroni "$etcd strace" 'tests/pytest tests/system/etcd/patroni'
 part install "$clients $packaging postgresql" 'tests/pytest tests/system/install -m "not exclusive"'
@@ -134,19 +145,17 @@ part helm "$packaging etcd-server postgresql" 'tests/pytest tests/system/kuberne
 part examples "$clients postgresql" 'tests/pytest tests/system/examples'
 part juju "$py" 'tests/pytest tests/system/juju'
 part openapi "$py" 'tests/pytest tests/system/openapi'
-part peers "$peers" 'tests/pytest tests/system/peers'
 part recipes "$py postgresql redis-server" 'tests/pytest tests/system/recipes'
 part schedule "$clients postgresql root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
 part services "$clients" 'tests/pytest tests/system/services'
 part spring "$py $java postgresql redis-server" 'tests/pytest tests/system/spring'
 part week "$clients haproxy postgresql" 'tests/pytest tests/system/week'
 
-# All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
+# CI uses the binaries of the test build. Another build would compile the dependencies again, with other features.
 export TENURE_BIN=$PWD/target/debug/tenure
-workspace=(--workspace --exclude sim --exclude benches)
+workspace=(--workspace --exclude sim --exclude benches --exclude tenure-bench)
 # `--tests` and `--all-targets` leave out the targets `external`, even beside `--test external`.
 test_targets=(--lib --bins --test '*')
-benchmarks='binary(external) & test(/^bench::/)'
 
 build_tests() {
   # This includes the examples, which the suites run.
@@ -155,7 +164,21 @@ build_tests() {
   cargo metadata --format-version 1 --no-deps >"$work/packages.json"
 }
 
-build_optimized() { cargo build --quiet --profile optimized; }
+# Runs a command with an optimized `tenure`, because unoptimized members saturate two cores. That
+# profile has no link-time optimization, and builds in a third of the time. The suites look for the
+# examples beside the binary.
+fast() {
+  local folder=$work/fast
+  (
+    flock 9
+    [ ! -e "$folder/tenure" ] || exit 0
+    cargo build --quiet --profile simulation --package tenure
+    mkdir -p "$folder"
+    ln -sfn "$PWD/target/debug/examples" "$folder/examples"
+    ln target/simulation/tenure "$folder/tenure"
+  ) 9>"$folder.lock"
+  TENURE_BIN=$folder/tenure "$@"
+}
 
 # Runs tests without Cargo, which another stage may be using.
 rust_tests() { # filter
@@ -188,7 +211,7 @@ lints() {
   target/venv/bin/mypy
   (cd clients/python && ../../target/venv/bin/lint-imports --no-cache --no-logo)
   git grep -zlE '^(#!.*\b(ba)?sh$|# shellcheck shell=)' -- ':!*.'{md,py,rs} | xargs -0 shellcheck --external-sources
-  for script in clients/{go,node}/run tests/monitoring/run tests/system/{etcd/programs,locks}/tools; do "$script" lint; done
+  for script in clients/{go,node}/run tests/monitoring/run tests/{system/etcd/programs,bench/locks}/tools; do "$script" lint; done
 }
 
 clippy() {
@@ -202,17 +225,14 @@ properties() {
   local names
   mapfile -t names < <(git grep -zlE 'proptest!|TestRunner|PROPTEST_RNG_SEED' -- '*.rs' |
     xargs -0 grep -hA3 '#\[test\]' | grep -oP '^\s*fn \K\w+(?=\()')
-  PROPTEST_RNG_SEED=$RANDOM cargo test --tests --quiet --no-fail-fast -- "${names[@]}"
+  PROPTEST_RNG_SEED=$seed cargo test --tests --quiet --no-fail-fast -- "${names[@]}"
 }
 
-package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,client}; }
+package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,pki,client}; }
 
-# These check correctness only. Speed means nothing on a shared machine.
-benches() {
-  rust_tests "$benchmarks"
-  target/debug/tenure bench storm --leases 300 --holders 3 --ttl 10 --seconds 5
-  target/debug/tenure bench storm --leases 300 --holders 3 --ttl 10 --seconds 5 --tls
-  target/debug/tenure bench extend --seconds 2 --vs etcd --runs 1
+bench_suites() {
+  cargo build --quiet --profile simulation --package tenure --package tenure-bench
+  TENURE_BIN=$PWD/target/simulation/tenure tests/pytest tests/bench
 }
 
 other_postgresql_versions() {
@@ -225,15 +245,9 @@ other_postgresql_versions() {
 # Exit code 4 means that this machine lacks a prerequisite, which the rig has printed.
 torture() {
   local code=0
-  target/debug/torture "$@" || code=$?
+  target/debug/torture "$@" --tenure "$TENURE_BIN" || code=$?
   [ $code -eq 4 ] || return $code
   echo "torture $*: a prerequisite is missing" >>"$TENURE_SKIPPED"
-}
-
-# For limits on latency: unoptimized members saturate two cores.
-torture_optimized() {
-  build_optimized
-  torture "$@" --tenure target/optimized/tenure
 }
 
 # The simulations are optimized, and have every assertion, openraft's too. They contain the planted

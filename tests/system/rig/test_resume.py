@@ -1,4 +1,4 @@
-"""`./test --full` resumes. Each test runs the script in a repository with two small parts."""
+"""`./test` resumes and searches. Each test runs it in a repository with two small parts."""
 
 import os
 import shutil
@@ -41,7 +41,7 @@ class Repository:
         ran = self.folder / "target/ran"
         ran.write_text("")
         variables = os.environ | {"SECOND": second}
-        command = [f"{self.folder}/test", argument]
+        command = [f"{self.folder}/test", *argument.split()]
         result = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
         self.code = result.returncode
         self.output = result.stdout
@@ -101,6 +101,17 @@ def test_recorded_times_put_the_longest_part_first(repository: Repository) -> No
     assert repository.test("slow", second="sleep 2") == BOTH
     assert repository.test("slow", second="sleep 2") == ["second", "first"]
     assert (repository.test("slow", second="false"), repository.code) == (["second"], 1)
+
+
+def test_search_repeats_its_parts_until_the_time_is_over(repository: Repository) -> None:
+    with (repository.folder / "tests/stages.sh").open("a") as stages:
+        stages.write("stage planted --search first ''; stage searches --search second ''\n")
+        # Each part takes 20 s of the script's clock.
+        stages.write("record_result() { SECONDS=$((SECONDS + 20)); }")
+    assert repository.test("--search 0") == ["first"]
+    assert repository.test("--search 1", second="false") == ["first", *["second"] * 3]
+    assert repository.code == 1
+    assert (repository.test("--search soon"), repository.code) == ([], 2)
 
 
 def test_change_during_a_part_voids_its_result(repository: Repository) -> None:
