@@ -75,7 +75,8 @@ part cuts "$faults" 'fast torture cuts --runs 1'
 
 part planted-simulations cargo-nextest 'build_simulations; target/checked/leader_sim --planted; target/checked/cluster_sim --planted'
 part planted-clients "$py" 'fast tests/pytest tests/conformance -m search'
-# Each run of a search has a new $seed. A simulation prints the seed that fails: add it to tests/sim/regressions.
+# Each run has a new $seed, for the parts that take one. A simulation prints the seed that fails: add
+# it to tests/sim/regressions.
 part seeds cargo-nextest 'build_simulations; simulate $((seed * 100000)) 5'
 part properties '' properties
 part nights '' 'EXPLORER_NIGHTS=100000 PROPTEST_RNG_SEED=$seed cargo test --tests --quiet random_nights'

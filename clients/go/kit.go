@@ -1,6 +1,7 @@
 package tenure
 
-// This file has the parts of package tenuretest that need this package's private fields.
+// This file has the parts of package tenuretest that need this package's private fields. It also
+// keeps tests from reaching a real cluster.
 
 import (
 	"context"

@@ -6,11 +6,12 @@ import asyncio
 import contextlib
 import ssl
 from collections.abc import AsyncIterator
+from pathlib import Path
 from typing import Any
 
 import aiohttp
 import pytest
-from rig import ROOT, TENURE_BIN, WAIT_SECONDS_MAX, Starting, Tenure, eventually
+from rig import TENURE_BIN, WAIT_SECONDS_MAX, Starting, Tenure, eventually
 
 from .client import Client, Request, start_client
 from .drivers import DRIVERS, Driver
@@ -22,7 +23,7 @@ pytestmark = [pytest.mark.slow, *(mark for driver in DRIVERS for mark in driver.
 #: Go's and Node's connections are then idle for longer than a full member allows every client.
 TTL_MS = 45_000
 FILL_SECONDS_MAX = 1_800
-OPTIMIZED = ROOT / "target/optimized/tenure"
+IS_DEBUG = Path(TENURE_BIN).parent.name == "debug"
 
 
 def small(name: str, fault: str, **options: Any) -> Any:
@@ -30,10 +31,7 @@ def small(name: str, fault: str, **options: Any) -> Any:
 
 
 def large(name: str, fault: str, **options: Any) -> Any:
-    built = pytest.mark.skipif(
-        not OPTIMIZED.exists(), reason="needs `cargo build --profile optimized`"
-    )
-    options["program"] = [str(OPTIMIZED)]
+    built = pytest.mark.skipif(IS_DEBUG, reason="needs an optimized TENURE_BIN")
     return pytest.param(fault, options, id=name, marks=[pytest.mark.exclusive, built])
 
 

@@ -7,7 +7,7 @@ use api::wire;
 
 use crate::Grant;
 use crate::clock::millis;
-use crate::session::Namespace;
+use crate::namespace::Namespace;
 use crate::validity::Validity;
 
 /// The arguments of a claim. The server validates them.
@@ -31,7 +31,7 @@ impl Claim {
     /// environment names no valid namespace, the call that takes the claim fails with the cause.
     pub fn new(name: impl Into<String>, holder: impl Into<String>) -> Claim {
         Claim {
-            namespace: crate::session::namespace_of_new_request(),
+            namespace: crate::namespace::of_new_request(),
             name: name.into(),
             holder: holder.into(),
             ttl: Duration::from_secs(15),

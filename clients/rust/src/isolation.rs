@@ -10,7 +10,7 @@ use api::calls::Call;
 use api::wire::{Code, Problem, Step};
 
 use crate::machine::steps::Request;
-use crate::{Endpoint, Error, Namespace, session};
+use crate::{Endpoint, Error, Namespace, namespace};
 
 /// The loopback ports of this process's test servers. A shared server counts as port 0: a session from
 /// the environment would miss the test's namespace.
@@ -46,7 +46,7 @@ pub(crate) fn check_namespace(endpoints: &[Endpoint], request: &Request) -> Resu
         Namespace::current().map_err(|error| error.refusal())?;
     }
     let is_shared = endpoints.iter().any(|endpoint| endpoint.source.test.is_some());
-    if !is_shared || !is_taken_in(request, &session::namespace_of_new_request()) {
+    if !is_shared || !is_taken_in(request, &namespace::of_new_request()) {
         return Ok(());
     }
     let message = "other tests share the default namespace of this server. Nothing was done; build the \

@@ -10,7 +10,8 @@ use futures_util::future::{join_all, select_all};
 use crate::clock::millis;
 use crate::machine::normalized;
 use crate::machine::steps::{Request, Response};
-use crate::session::{Namespace, unexpected};
+use crate::namespace::Namespace;
+use crate::session::unexpected;
 use crate::{Error, Guard, LeaseSetError, Loss, LossReason, Session};
 
 /// The arguments of [`Session::hold_all`].
@@ -37,7 +38,7 @@ impl LeaseSet {
     /// of [`crate::Claim::new`].
     pub fn new(names: impl IntoIterator<Item: Into<String>>, holder: impl Into<String>) -> LeaseSet {
         let claim = wire::ClaimAll {
-            namespace: crate::session::namespace_of_new_request(),
+            namespace: crate::namespace::of_new_request(),
             names: names.into_iter().map(Into::into).collect(),
             holder: holder.into(),
             ttl_ms: Some(api::rules::TTL_DEFAULT.as_millis()),

@@ -124,10 +124,12 @@ mod lease_set;
 mod loss;
 pub mod machine;
 mod mailbox;
+mod namespace;
 mod naming;
 mod occurrence;
 mod operations;
 mod options;
+mod pool;
 mod public_instance;
 mod raw_call;
 mod rejections;
@@ -148,6 +150,7 @@ mod warning;
 mod watchdog;
 mod watcher;
 mod work_failure;
+mod work_list;
 
 /// Compiles the examples in the user guide.
 #[cfg(doctest)]
@@ -180,11 +183,11 @@ pub use job::{Attempt, Job, JobEnd, JobReceipt, Once, Starter};
 pub use lease_set::{Guards, LeaseSet};
 pub use loss::{Loss, LossReason};
 pub use machine::{ForeignEndpoint, normalized};
+pub use namespace::Namespace;
 pub use naming::lease_name;
 pub use occurrence::{OnceOptions, marker_name};
 pub use options::*;
 pub use schedule::{Schedule, ScheduledRun};
-pub use session::Namespace;
 pub use session::Session;
 pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles, TlsSettings};
 pub use token::{BEARER_START, Bearer, InvalidToken};

@@ -19,10 +19,10 @@ use crate::machine::steps::{Request, Response};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants};
 use crate::task::Task;
 use crate::validity::Validity;
-use crate::watchdog::WorkList;
+use crate::work_list::WorkList;
 use crate::{
-    Acquire, Claim, Clock, ClusterBinding, Endpoint, Error, Grant, Guard, HolderClock, Instant, Options,
-    Step, StepOutput, Unavailable, Unknown, isolation, public_instance,
+    Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, Options, Step, StepOutput,
+    Unavailable, Unknown, isolation, public_instance,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -431,35 +431,6 @@ fn no_clock(error: &std::io::Error) -> Error {
 // error instead of a panic in the caller's task.
 pub(crate) fn unexpected() -> Error {
     Error::Unknown(Unknown { unanswered: 1, last: None })
-}
-
-/// The namespace that the `tenure` command uses in this environment. See [`Namespace::from_env`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Namespace(pub(crate) String);
-
-impl Namespace {
-    /// The name, for calls that take a namespace as an argument.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-/// The namespace of a new request. It is empty, and so invalid, if the environment has a mistake.
-pub(crate) fn namespace_of_new_request() -> String {
-    Namespace::current().map(|namespace| namespace.0).unwrap_or_default()
-}
-
-impl Session {
-    /// Holds the lowest free slot of the pool `acquire.name`, or waits for one in the pool's queue.
-    /// `slots` is the pool's size, from 1 to 1,024. A timeout of zero tries once.
-    ///
-    /// Each call gets a different slot, even with the same holder name. While the pool is in use with
-    /// another size, the call gets none.
-    pub async fn hold_slot(&self, acquire: Acquire, slots: u32) -> Result<Guard, Error> {
-        let within = self.wait_deadline(acquire.timeout);
-        let call = Call::Acquire(wire::Acquire { slots: Some(slots), ..acquire.into_call(self.is_direct) });
-        Ok(self.guard(self.grant(call, within, None).await?))
-    }
 }
 
 #[cfg(test)]

@@ -172,7 +172,7 @@ impl fmt::Debug for Bearer {
     }
 }
 
-/// Reads the text of a file, unless other users have access to it.
+/// Reads the text of a file, unless other users have access to it. No error has the file's path.
 pub(crate) fn read_secret_file(path: &Path) -> Result<String, String> {
     let bytes = input::file::read_credential(path)?;
     input::file::check_secret(path)?;

@@ -1,4 +1,4 @@
-//! The rules that depend on time or on limits. `tests/activity.rs` covers the calls.
+//! The rules that depend on time or on limits. The server's tests cover the calls.
 
 use std::sync::Arc;
 

@@ -41,6 +41,7 @@ mod namespaces;
 mod problem;
 mod problem_list;
 mod read;
+mod recent;
 mod reply;
 mod runs;
 mod schedule;
@@ -48,6 +49,7 @@ mod search;
 mod span;
 mod status;
 mod subscriptions;
+mod timing;
 mod tokens;
 // Shared by the server and the Rust client. Not a stable interface.
 #[doc(hidden)]

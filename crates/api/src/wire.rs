@@ -1,23 +1,10 @@
 //! The payloads of the calls and replies in [`crate::calls`], and the other bodies of HTTP.
 
-pub use crate::call::*;
-pub use crate::claim_all::*;
-pub use crate::event::*;
-pub use crate::frame::*;
-pub use crate::inspect::*;
-pub use crate::jobs::*;
-pub use crate::members::*;
-pub use crate::namespaces::*;
-pub use crate::problem::*;
-pub use crate::problem_list::*;
-pub use crate::read::*;
-pub use crate::reply::*;
-pub use crate::schedule::*;
-pub use crate::search::*;
-pub use crate::span::Span;
-pub use crate::status::*;
-pub use crate::tokens::*;
-pub use crate::{NAMESPACE_DEFAULT, VERSION};
+pub use crate::{
+    NAMESPACE_DEFAULT, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, jobs::*, members::*,
+    namespaces::*, problem::*, problem_list::*, read::*, recent::*, reply::*, schedule::*, search::*,
+    span::Span, status::*, timing::*, tokens::*,
+};
 
 /// The header with which a session's handshake offers [`Extend::patience_ms`]. Without it, the
 /// member refuses that field.

@@ -202,7 +202,7 @@ fn is_time_field(word: &str) -> bool {
         && rest.chars().all(|it| it.is_ascii_digit() || "*?/,-#l".contains(it))
 }
 
-/// The command, and its input if it has a `%`.
+/// Applies cron's rule for `%`: the first one ends the command, and the rest is its input.
 pub(crate) fn split_command(text: &str) -> (String, Option<String>) {
     let mut command = String::new();
     let mut characters = text.chars();

@@ -1,5 +1,6 @@
-//! Invents the names of jobs. A name comes from its line's text and never from its position, because
-//! a generator may write the file again with another first line.
+//! Reads the names of jobs from their comments, and invents missing ones. An invented name comes
+//! from its line's text and never from its position, because a generator may write the file again
+//! with another first line.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -136,7 +136,7 @@ impl Drop for Connection {
 
 // Reads the process id that a server announced at the login, in its message `BackendKeyData`.
 //
-// The driver reveals the id only in a [cancel request], so this module lets it write one into
+// The driver reveals the id only in a [cancel request], so this function lets it write one into
 // memory. Nothing is sent.
 //
 // [cancel request]: https://www.postgresql.org/docs/current/protocol-message-formats.html

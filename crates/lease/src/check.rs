@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::pool::Pools;
+use crate::pool_index::Pools;
 use crate::record::{Lease, Slot};
 use crate::tokens::TokenState;
 use crate::{GrantOptions, PINS_MAX, Table};

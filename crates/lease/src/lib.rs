@@ -67,6 +67,7 @@ mod outcome;
 mod overtaken;
 mod pause;
 mod pool;
+mod pool_index;
 mod problems;
 mod reclaim;
 mod record;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::error::broken;
 use crate::history::{History, Item};
 use crate::names::Names;
-use crate::pool::Pools;
+use crate::pool_index::Pools;
 use crate::record::{Lease, NamespaceId, Slot};
 use crate::{
     End, Holder, Instance, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings, Seq, Token, Ttl,
@@ -152,6 +152,7 @@ impl Namespaces {
     }
 }
 
+/// An index of a namespace's history by key and claimant. Snapshots do not store it.
 #[derive(Debug, Default)]
 pub(crate) struct EndedClaims(BTreeSet<Entry>);
 

@@ -148,9 +148,17 @@ impl Stat {
 /// invalid if a build replaces the binary during a run.
 static PROGRAM: OnceLock<io::Result<PathBuf>> = OnceLock::new();
 
-/// Names the `tenure` binary, if this process is another program. Call it before any start.
-pub fn use_program(path: PathBuf) {
+static VERSION: OnceLock<String> = OnceLock::new();
+
+/// Names the `tenure` binary and its version, if this process is another program. Call it before
+/// any start.
+pub fn use_program(path: PathBuf, version: String) {
     PROGRAM.get_or_init(|| Ok(path));
+    VERSION.get_or_init(|| version);
+}
+
+pub(crate) fn version() -> &'static str {
+    VERSION.get().map_or(env!("CARGO_PKG_VERSION"), String::as_str)
 }
 
 /// A command that runs `tenure`, with pipes for stdin and stdout.

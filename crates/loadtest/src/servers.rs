@@ -4,7 +4,6 @@ pub mod cluster;
 pub mod deployment;
 pub mod environment;
 
-use deployment::{Deployment, ServerOptions};
 use juju::agent::Login;
 
 use crate::RunError;
@@ -13,6 +12,8 @@ use crate::etcd::servers::{self as etcd, EtcdCluster};
 use crate::postgres::{Database, rows};
 use crate::target::Contender;
 use crate::workload::Access;
+use cluster::ServerOptions;
+use deployment::Deployment;
 
 /// The servers of one round. Dropping this stops the temporary ones.
 pub enum Servers {

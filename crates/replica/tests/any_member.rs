@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, FIRST_VERSION};
 use crate::common::{acquire, ask, ask_named, claim, extend, key, read, token};
 use lease::batches::Command;
 use lease::{EventKind, Instance, Outcome, Refusal, Revision, Token, Ttl};
@@ -162,6 +162,36 @@ async fn waiters_keep_their_order_across_a_leader_change() {
         release(&cluster.handle(member), held).await;
         held = waiting.granted().await.token;
         token(&ask(&cluster.handle(member), extend(held, TTL)).await);
+    }
+}
+
+/// The handover has another form until an upgrade has finished.
+#[tokio::test]
+async fn stopping_leader_hands_over_its_places_at_both_versions() {
+    for version in [lease::CLUSTER_VERSION_SERVED, lease::CLUSTER_VERSION_KNOWN] {
+        FIRST_VERSION.set(version);
+        let (mut cluster, leader, others) = past_grace().await;
+        let mut held = token(&ask(&cluster.handle(leader), claim("a", "h0", 1, TTL)).await);
+        let mut before = Vec::new();
+        for (waiters, holder) in (1..).zip(["h1", "h2"]) {
+            before.push(acquire(&cluster.handle(leader), "a", holder));
+            until_in_line(&cluster, leader, waiters).await;
+        }
+        cluster.stop(leader).await;
+        let leader = cluster.leader_of(&others).await;
+        let handle = cluster.handle(leader);
+        let mut returned = Vec::new();
+        for (waiters, holder) in (1..).zip(["h2", "h1"]) {
+            returned.push(acquire(&handle, "a", holder));
+            until_in_line(&cluster, leader, waiters).await;
+        }
+        for waiting in returned.into_iter().rev() {
+            release(&handle, held).await;
+            let granted = tokio::time::timeout(Duration::from_secs(30), waiting.granted()).await;
+            held = granted.expect("the older place is served first").token;
+            token(&ask(&handle, extend(held, TTL)).await);
+        }
+        assert_eq!(read(&handle, |table, _| table.settings().cluster_version).await, version);
     }
 }
 

@@ -19,8 +19,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use juju::lease_log::{Stamp, has_line, line};
-use os::ends_within;
 use os::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
+use os::thread_join::ends_within;
 use replica::{Handle, LedgerPage};
 use time::OffsetDateTime;
 

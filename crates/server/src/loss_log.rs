@@ -15,9 +15,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use lease::{EndReason, Event, EventKind, Holder, Key, Table, Token, Ttl};
-use os::ends_within;
 use os::log::wait_for_stderr;
 use os::rate_limit::{Rate, TokenBucket};
+use os::thread_join::ends_within;
 use replica::Handle;
 
 /// Expiries and revokes each have this rate, so that many expiries cannot hide a revoke.

@@ -41,7 +41,9 @@ fn alternatives(document: &Value, schema: &str) -> BTreeSet<String> {
 
 /// All routes, read from the router's source so that undocumented ones are included.
 fn routed() -> BTreeSet<String> {
-    let router = include_str!("../src/protocols/http/mod.rs");
+    let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/protocols/http")).unwrap();
+    let files = files.map(|file| file.unwrap().path()).filter(|path| path.is_file());
+    let router: String = files.map(|path| std::fs::read_to_string(path).unwrap()).collect();
     let mut routed = BTreeSet::new();
     for route in router.split(".route(\"").skip(1) {
         let (path, handlers) = route.lines().next().unwrap().split_once('"').unwrap();

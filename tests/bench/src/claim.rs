@@ -11,7 +11,7 @@ use std::fmt;
 
 use clap::{Args, value_parser};
 use loadtest::RunError;
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};

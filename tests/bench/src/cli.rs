@@ -12,9 +12,10 @@ use command::output::{say, write_out};
 use command::shell::{current_exe, quoted_path};
 use loadtest::RunError;
 use loadtest::flags::{JsonOutput, first_signal};
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 use serde::Serialize;
 
+use crate::binary::Binary;
 use crate::report::Report;
 use crate::server_flags::{ClusterArgs, ServerArgs, ServerFlags, TlsArg, WithTarget};
 use crate::{claim, conditions, expiry, extend, failover, guard, handover, hold, memory, overload, storm};
@@ -82,8 +83,12 @@ enum Benchmark {
 }
 
 pub(crate) fn run(cli: Cli) -> Result<Exit, Failure> {
-    let tenure = find_tenure()?;
-    loadtest::process::use_program(tenure.clone());
+    let path = match std::env::var_os("TENURE_BIN") {
+        Some(path) => PathBuf::from(path),
+        None => current_exe()?.with_file_name("tenure"),
+    };
+    let Binary { path: tenure, version, .. } = Binary::open("TENURE_BIN", &path)?;
+    loadtest::process::use_program(PathBuf::from(&tenure), version.trim_start_matches("tenure ").to_owned());
     match &cli.benchmark {
         Benchmark::Handover(args) => args.run(handover::measure),
         Benchmark::Failover(args) => args.run(failover::measure),
@@ -101,19 +106,6 @@ pub(crate) fn run(cli: Cli) -> Result<Exit, Failure> {
     }
 }
 
-fn find_tenure() -> Result<PathBuf, Failure> {
-    let path = match std::env::var_os("TENURE_BIN") {
-        Some(path) => PathBuf::from(path),
-        None => current_exe()?.with_file_name("tenure"),
-    };
-    path.canonicalize().map_err(|error| {
-        let path = quoted_path(&path);
-        Failure::usage(format!(
-            "cannot find {path} ({error}); build it, or name another program in TENURE_BIN"
-        ))
-    })
-}
-
 /// The arguments of a benchmark that drives programs in other languages from Python.
 #[derive(Debug, Args)]
 struct ScriptArgs {
@@ -123,7 +115,7 @@ struct ScriptArgs {
 
 impl ScriptArgs {
     /// Replaces this process by a script of the checkout. Both paths are relative to this crate.
-    fn run(&self, tenure: &Path, script: &str, suite: Option<&str>) -> Result<Exit, Failure> {
+    fn run(&self, tenure: &str, script: &str, suite: Option<&str>) -> Result<Exit, Failure> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
         let script = folder.join(script);
         let mut command = Command::new(&script);

@@ -5,7 +5,7 @@ use clap::builder::ArgPredicate;
 use clap::{Args, value_parser};
 use loadtest::etcd::servers as etcd;
 use loadtest::servers::Servers;
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 use loadtest::servers::environment::Environment;
 use loadtest::target::Contender;
 use loadtest::{RunError, broken};

@@ -4,7 +4,7 @@
 use clap::{Args, ValueEnum};
 use loadtest::RunError;
 use loadtest::embedded::Protocol;
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 use serde::Serialize;
 
 /// The most keys in a keyspace of Tenure. Each lease of a benchmark has one.

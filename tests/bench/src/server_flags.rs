@@ -9,7 +9,7 @@ use command::usage::is_given;
 use loadtest::credential::Credential;
 use loadtest::embedded::Protocol;
 use loadtest::flags::{parse_store, tls_files};
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 
 /// A set of such flags.
 pub(crate) trait ServerFlags: Args {

@@ -30,7 +30,7 @@ use loadtest::latency::Latencies;
 use loadtest::postgres::rows::Pool;
 use loadtest::runner::Command;
 use loadtest::servers::Servers;
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 use loadtest::target::Contender;
 use loadtest::workers::Workers;
 use loadtest::workload::{Pace, Workload, make_holders};

@@ -187,6 +187,17 @@ fn storm_ends_with_one_holder_per_lease() {
 }
 
 #[test]
+fn storm_resumes_only_when_it_reconnects() {
+    let args = "storm --tls --reconnect --leases 40 --ttl 6 --seconds 3 --runs 1";
+    let (_, report) = measured(&args.split(' ').collect::<Vec<_>>());
+    let names = ["resumed_share", "reconnect_resumed_share", "reconnect_all_held_s", "reconnect_connections"];
+    let [first, again, held_s, connections] = figures(&report, "tenure", names);
+    // On an overloaded machine, some holders fail over during the first storm, and resume.
+    assert!(first < 0.5 && again > 0.5, "{report}");
+    assert!(held_s > 0.0 && connections == 120.0, "{report}");
+}
+
+#[test]
 fn storm_uses_observers() {
     let args =
         ["storm", "--leases", "60", "--holders", "3", "--ttl", "6", "--seconds", "4", "--observers", "1"];

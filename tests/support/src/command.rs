@@ -13,9 +13,10 @@ use crate::wait::until;
 pub fn binary() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
         env::var("CARGO_BIN_EXE_tenure").unwrap_or_else(|_| {
-            // The test runs without Cargo, from the folder `deps` beside the binary.
+            // A test of another package, or one that runs without Cargo, lies below the binary's folder.
             let test = env::current_exe().unwrap();
-            test.parent().unwrap().with_file_name("tenure").display().to_string()
+            let found = test.ancestors().map(|folder| folder.join("tenure")).find(|path| path.is_file());
+            found.expect("run `cargo build` first").display().to_string()
         })
     });
     &PATH

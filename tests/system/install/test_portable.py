@@ -42,7 +42,7 @@ def test_production_member_warns(stack: contextlib.ExitStack) -> None:
     assert "nofile" not in member.log.read_text()
 
 
-def test_run_and_bench_refuse(tmp_path: Path) -> None:
+def test_run_and_load_tools_refuse(tmp_path: Path) -> None:
     job = ("run", "--ttl=5s", "job", "--", "touch", tmp_path / "ran")
     for words, reason in (job, "outlive the lease"), (("claimer",), "need Linux"):
         refused = attempt(PORTABLE, *words)

@@ -10,7 +10,7 @@ from rig import ROOT, Member, Tenure, new_folder, run, until
 
 from ..install.support import attempt, released_for_all
 
-pytestmark = pytest.mark.packaging
+pytestmark = pytest.mark.slow
 
 #: Its loader hangs with the libraries of `libc6:arm64`, which it would otherwise prefer.
 ARM = "/usr/aarch64-linux-gnu"

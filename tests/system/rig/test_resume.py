@@ -109,6 +109,7 @@ def test_search_repeats_its_parts_until_the_time_is_over(repository: Repository)
         # Each part takes 20 s of the script's clock.
         stages.write("record_result() { SECONDS=$((SECONDS + 20)); }")
     assert repository.test("--search 0") == ["first"]
+    assert "left out: the search second" in repository.output
     assert repository.test("--search 1", second="false") == ["first", *["second"] * 3]
     assert repository.code == 1
     assert (repository.test("--search soon"), repository.code) == ([], 2)

@@ -127,6 +127,7 @@ async fn start(
     }
 }
 
+/// Reads and changes the records of jobs.
 pub(super) struct Records<'a> {
     session: &'a Session,
     patience: Duration,

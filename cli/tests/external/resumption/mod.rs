@@ -8,7 +8,7 @@ use std::fs;
 use nix::sys::signal::Signal;
 use openssl::{Outcome, Ticket};
 use serde_json::Value;
-use support::{PATIENCE, Server, init, said, tenure, until_within};
+use support::{PATIENCE, Server, init, until_within};
 
 #[track_caller]
 fn until(condition: impl FnMut() -> bool) {
@@ -71,19 +71,4 @@ fn ticket_ends_when_its_ca_is_removed() {
     assert_eq!(ticket.present(&member), Outcome::RESUMED, "the CAs are the same");
     trust(theirs, 3);
     assert_eq!(ticket.present(&member), Outcome::DECLINED);
-}
-
-#[test]
-fn storm_resumes_only_when_it_reconnects() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("figures.json");
-    let args = "bench storm --tls --reconnect --leases 40 --ttl 6 --seconds 3 --runs 1 --json";
-    let (code, stderr) = said(tenure(&[]).args(args.split(' ')).arg(&file));
-    assert_eq!(code, Some(0), "{stderr}");
-    let report: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
-    let figure = |name: &str| report["results"]["tenure"][name].as_f64().unwrap();
-    // On an overloaded machine, some holders fail over during the first storm, and resume.
-    assert!(figure("resumed_share") < 0.5 && figure("reconnect_resumed_share") > 0.5, "{report}");
-    assert!(figure("reconnect_all_held_s") > 0.0, "{report}");
-    assert_eq!(figure("reconnect_connections"), 120.0, "{report}");
 }

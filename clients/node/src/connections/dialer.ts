@@ -4,7 +4,6 @@
 import dns from "node:dns/promises";
 import { once } from "node:events";
 import net from "node:net";
-import type tls from "node:tls";
 import tls from "node:tls";
 import { afterRunning, now, settledWithin } from "../runtime/clock.js";
 import { CONNECT_TIMEOUT } from "../runtime/limits.js";
@@ -95,7 +94,7 @@ export class Dialer {
 
 // Session tickets, with which a new connection skips the exchange of certificates.
 //
-// No certificate is verified in a resumed handshake. This module therefore offers a ticket only
+// No certificate is verified in a resumed handshake. `connectTls` therefore offers a ticket only
 // where the certificate of its full handshake would still be accepted (RFC 8446, section 4.6.1).
 // Node.js is stricter about names: it ignores a ticket from another host, even if the certificate
 // names both. A failover to another host therefore needs a full handshake.

@@ -1,4 +1,4 @@
-// Decides that a lease is lost. That happens in two places:
+// Keeps and releases a grant, and decides that its lease is lost. That happens in two places:
 //
 //   `check`    the clock has passed `safeUntil` (see belief.ts), or the client has closed
 //   `notify`   the cluster has reported the end of the grant

@@ -8,6 +8,7 @@
 
 mod attempt;
 pub(crate) mod cancellation;
+mod outdated;
 mod starter;
 mod subscription;
 mod time_limit;

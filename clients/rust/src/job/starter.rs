@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use api::calls::{Call, Reply, StartRun, Started, Verdict};
 use api::rules::Quoted;
-use api::wire::{Code, Hello, Problem};
+use api::wire::{Code, Problem};
 use tokio::time::sleep;
 
 use super::JobEnd;
 use super::attempt::{Attempt, FinishAnswer};
+use super::outdated::explain_outdated;
 use super::subscription::Subscriber;
 use crate::board::DatedRunner;
 use crate::error::unconfirmed_start;
@@ -221,29 +222,5 @@ impl Starter {
         if self.warned.1.insert(cause.to_owned()) {
             warn(message);
         }
-    }
-}
-
-/// The cluster version that has the calls `subscribe` and `start`.
-const JOBS_VERSION: u32 = 14;
-
-/// An old member refuses those calls as `bad_request`. This turns that into `version`, which an
-/// upgrade cures.
-pub(super) async fn explain_outdated(session: &Session, error: Error) -> Error {
-    if !matches!(&error, Error::Refused(problem) if problem.code == Code::BadRequest) {
-        return error;
-    }
-    let hello = Call::Hello(Hello { version: api::VERSION, ..Hello::default() });
-    match session.execute(hello, session.deadline).await {
-        Ok(Reply::Welcome(welcome)) if welcome.cluster_version_max < Some(JOBS_VERSION) => {
-            let message = format!(
-                "jobs need cluster version {JOBS_VERSION}, which this member ({}) lacks. Nothing was done; upgrade \
-                 the program on every member",
-                welcome.server
-            );
-            Error::Refused(Problem::new(Code::Version, message))
-        }
-        Ok(_) => error,
-        Err(outage) => outage,
     }
 }

@@ -15,7 +15,7 @@ use api::wire::Code;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-use super::starter::explain_outdated;
+use super::outdated::explain_outdated;
 use crate::board::{DatedRunner, Entry};
 use crate::mailbox::CallMode;
 use crate::retry::Retry;

@@ -14,25 +14,16 @@ pub use frames::{ClientFrame, ServerFrame};
 pub use job_records::*;
 pub use plans::*;
 use serde::{Deserialize, Serialize};
-
-use crate::call::*;
-use crate::claim_all::*;
-use crate::frame::*;
-use crate::inspect::*;
-use crate::jobs::*;
-use crate::members::*;
-use crate::namespaces::*;
-use crate::problem::*;
-use crate::read::*;
-use crate::reply::*;
-use crate::schedule::*;
-use crate::search::*;
-use crate::tokens::*;
 pub use shards::*;
 pub use stuck::*;
 
 pub use crate::runs::*;
 pub use crate::subscriptions::*;
+
+use crate::{
+    call::*, claim_all::*, frame::*, inspect::*, jobs::*, members::*, namespaces::*, problem::*, read::*,
+    reply::*, schedule::*, search::*, tokens::*,
+};
 
 // Tag(request) -> replies, effect [kind], the request's field for its deadline;
 // A call without a kind is simple: the server starts it in one step. See `Composite` for the others.

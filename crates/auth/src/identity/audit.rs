@@ -25,8 +25,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use lease::{EscapedText, Role, Token};
-use os::ends_within;
 use os::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
+use os::thread_join::ends_within;
 use serde::Serialize;
 
 use super::{AuthFailure, Caller, Operation, Scope};

@@ -13,7 +13,7 @@
 //!                                             └─────────▶ InflightQuotaExceeded
 //! ```
 //!
-//! Not counted here:
+//! The in-flight quota does not count:
 //! * Claims. The replica admits only as many as it can serve in time, and [`Quotas`] can limit
 //!   the rate of a token's claims.
 //! * Requests to a member without authentication. All its callers would share one quota.

@@ -7,7 +7,7 @@ use crate::RunError;
 use crate::etcd::servers as etcd;
 use crate::postgres::{Database, Store};
 use crate::servers::Servers;
-use crate::servers::deployment::ServerOptions;
+use crate::servers::cluster::ServerOptions;
 use crate::target::Contender;
 
 /// A service in one configuration.

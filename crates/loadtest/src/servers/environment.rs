@@ -6,11 +6,14 @@ use serde::Serialize;
 use tenure_client::Endpoint;
 
 use crate::embedded::Protocol;
+use crate::process;
 
 /// The environment of a benchmark, which a reader needs to interpret its results.
 #[derive(Clone, Debug, Serialize)]
 pub struct Environment {
+    /// The version of the `tenure` that temporary servers run.
     version: &'static str,
+    /// The build of this program, which generates the load.
     pub(crate) build: &'static str,
     /// The processors that this process may use.
     pub processors: usize,
@@ -32,7 +35,7 @@ impl Environment {
     /// Describes this build and machine, with temporary servers at `endpoints`.
     pub(crate) fn of(endpoints: &[Endpoint]) -> Environment {
         Environment {
-            version: env!("CARGO_PKG_VERSION"),
+            version: process::version(),
             build: if cfg!(debug_assertions) { "debug" } else { "release" },
             processors: std::thread::available_parallelism().map_or(0, usize::from),
             own_node: true,

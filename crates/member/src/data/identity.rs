@@ -131,6 +131,7 @@ pub(crate) fn first_identity(cluster: u128, member: u64, joined: bool) -> Result
 }
 
 /// The text of the identity's file.
+#[cfg_attr(not(feature = "testing"), allow(unreachable_pub))]
 pub fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {
     toml::to_string(&IdentityFile {
         format: if identity.joined { FORMAT } else { FORMAT_NOT_JOINED },
@@ -143,6 +144,7 @@ pub fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {
 }
 
 /// Parses the identity's file. `path` is for errors.
+#[cfg_attr(not(feature = "testing"), allow(unreachable_pub))]
 pub fn parse(path: &Path, text: &str) -> Result<Identity, DataError> {
     let unreadable =
         |cause: &str| DataError::Unreadable { path: path.to_owned(), cause: cause.trim().to_owned() };

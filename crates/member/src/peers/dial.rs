@@ -19,8 +19,8 @@ use tokio::time::{interval, sleep, timeout};
 
 use super::frame::{self, FrameError};
 use super::hello::{self, HelloError, ProcessId};
-use super::link::{QueuedRequest, ResponseSender};
 use super::log_dedup::LogDedup;
+use super::request::{QueuedRequest, ResponseSender};
 use super::secure::Proof;
 use super::stream::Stream;
 use super::{HELLO_WITHIN, PeerIdentity, Security, UNANSWERED_MAX, socket};

@@ -301,6 +301,7 @@ fn read_start(what: u8, bytes: &[u8]) -> Option<(Versions, u128, &[u8])> {
     (*found == what).then_some((versions, u128::from_le_bytes(*cluster), rest))
 }
 
+/// Tells apart two processes with one member id, such as a member and a clone of its machine.
 /// A random number that a process draws once, or one of the constants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProcessId(pub(super) u64);

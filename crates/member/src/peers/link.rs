@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 
 use super::dial::Dialer;
 use super::hello::ProcessId;
+use super::request::{QueuedRequest, Reservation};
 use super::{PeerIdentity, QUEUED_BYTES_MAX, Security};
 
 /// The bytes that each queued frame is charged in addition to its length, so that the byte limit
@@ -132,45 +133,5 @@ impl Link for TcpLink {
                 Err(SendError::unanswered(format!("the connection to {address} was shut down")))
             })
         })
-    }
-}
-
-/// The channel for a request's response.
-pub(super) type ResponseSender = oneshot::Sender<Result<Vec<u8>, SendError>>;
-
-/// A queued frame and the channel for its response.
-#[derive(Debug)]
-pub(super) struct QueuedRequest {
-    pub(super) frame: Vec<u8>,
-    pub(super) answer: ResponseSender,
-    /// The frame's share of the queue, held until it is sent.
-    pub(super) reservation: Reservation,
-}
-
-impl QueuedRequest {
-    /// Splits the request into frame and response channel. Returns `None` if the requester has
-    /// given up.
-    pub(super) fn take(self) -> Option<(OutgoingFrame, ResponseSender)> {
-        (!self.answer.is_closed())
-            .then_some((OutgoingFrame { frame: self.frame, _reservation: self.reservation }, self.answer))
-    }
-}
-
-/// A frame that is being sent.
-pub(super) struct OutgoingFrame {
-    pub(super) frame: Vec<u8>,
-    _reservation: Reservation,
-}
-
-/// A reservation of bytes in the queue, released on drop.
-#[derive(Debug)]
-pub(super) struct Reservation {
-    pub(super) queued: Arc<AtomicUsize>,
-    pub(super) cost: usize,
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.queued.fetch_sub(self.cost, Ordering::AcqRel);
     }
 }

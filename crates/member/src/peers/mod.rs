@@ -44,6 +44,7 @@ mod log_dedup;
 pub mod parsers;
 mod pinning;
 mod query;
+mod request;
 mod secure;
 mod socket;
 mod stream;

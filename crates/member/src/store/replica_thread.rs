@@ -5,7 +5,8 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use os::{ends_within, systemd};
+use os::systemd;
+use os::thread_join::ends_within;
 use replica::Handle;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};

@@ -429,9 +429,6 @@ fn key(from: &mut Reader<'_>) -> Result<Key, DecodeError> {
     Ok(Key { namespace: from.namespace()?, name: text(from, Name::parse)? })
 }
 
-#[cfg(test)]
-pub(crate) mod tests;
-
 fn put_expected_grant(expected_grant: Option<&GrantIdentity>, to: &mut Vec<u8>) {
     let Some(GrantIdentity { key, instance, holder }) = expected_grant else { return to.push(0) };
     // A holder is sent only once the cluster version supports credentials, so every member can
@@ -458,3 +455,6 @@ fn expected_grant(from: &mut Reader<'_>) -> Result<Option<GrantIdentity>, Decode
         holder: if kind > 2 { Some(text(from, Holder::parse)?) } else { None },
     }))
 }
+
+#[cfg(test)]
+pub(crate) mod tests;

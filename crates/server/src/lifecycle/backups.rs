@@ -107,7 +107,7 @@ async fn has_tokens(service: &Service, digest: Option<String>) -> bool {
 
 async fn catch_up(service: &Service) {
     while service.barrier().await.is_err() {
-        os::due().await;
+        os::upkeep::due().await;
     }
 }
 

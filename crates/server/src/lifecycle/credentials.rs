@@ -46,7 +46,7 @@ async fn refresh(protocols: RouterState) {
             protocols.sessions.end_where(&GoAway::Unauthenticated, |caller| !access.is_authenticated(caller));
         }
         access.audit_omitted();
-        os::due().await;
+        os::upkeep::due().await;
     }
 }
 

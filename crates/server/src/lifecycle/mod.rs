@@ -4,6 +4,7 @@
 pub(crate) mod access_file;
 mod backups;
 mod certificates;
+mod client_threads;
 pub(crate) mod credentials;
 pub(crate) mod leaseholders;
 mod problems;

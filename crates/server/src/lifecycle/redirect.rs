@@ -19,7 +19,7 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState, replica: Ha
     loop {
         tokio::select! {
             () = replica.health_changed() => {}
-            () = os::due() => {}
+            () = os::upkeep::due() => {}
         }
         if protocols.service.is_stopping() {
             return;

@@ -69,7 +69,7 @@ impl Server {
     pub fn start(config: &Config) -> Result<Server, ServeError> {
         config.check_exposure()?;
         let system = |what| move |error| ServeError::System { what, error };
-        let runtime = super::process::runtime().map_err(system("creating the runtime for clients"))?;
+        let runtime = super::client_threads::runtime().map_err(system("creating the runtime for clients"))?;
         let Certificates { client: tls, peer: peer_tls, all: certificates } = Certificates::load(config)?;
         let in_runtime = runtime.enter();
         let listener = listen_for_clients(config)?;

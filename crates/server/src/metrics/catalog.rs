@@ -357,7 +357,7 @@ const SUBJECTS_MAX: usize = 100;
 
 pub(super) const PROBLEMS: &[Metric] = &[
     Gauge.of("tenure_problem", "Whether the list of problems has the code.", |it| {
-        let open = by_code(it);
+        let open = problems_by_code(it);
         by("code", ProblemCode::ALL.iter().map(|code| (code.as_str(), open.contains_key(code))))
     }),
     Gauge.of(
@@ -365,14 +365,16 @@ pub(super) const PROBLEMS: &[Metric] = &[
         "1 for each of the first 100 problems of a code. Its other labels are `member`, or a job's, a \
          lease's, an application's or a limit's name and namespace.",
         |it| {
-            let open = by_code(it).into_iter();
-            open.flat_map(|(code, ids)| ids.into_iter().take(SUBJECTS_MAX).map(move |id| series(code, id)))
-                .collect()
+            let open = problems_by_code(it).into_iter();
+            open.flat_map(|(code, ids)| {
+                ids.into_iter().take(SUBJECTS_MAX).map(move |id| problem_series(code, id))
+            })
+            .collect()
         },
     ),
 ];
 
-fn by_code(sample: &Sample) -> BTreeMap<ProblemCode, Vec<&ProblemId>> {
+fn problems_by_code(sample: &Sample) -> BTreeMap<ProblemCode, Vec<&ProblemId>> {
     let mut open: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (id, _) in sample.problems.open() {
         if let Some(code) = ProblemCode::parse(&id.code) {
@@ -383,7 +385,7 @@ fn by_code(sample: &Sample) -> BTreeMap<ProblemCode, Vec<&ProblemId>> {
 }
 
 /// The labels have the names that the subject's other metrics use.
-fn series(code: ProblemCode, id: &ProblemId) -> Series {
+fn problem_series(code: ProblemCode, id: &ProblemId) -> Series {
     let series = Series::new(true).label("code", code.as_str());
     let (namespace, name) = match code.kind().subject {
         Subject::Cluster => return series,

@@ -19,6 +19,7 @@ mod backend;
 mod calendars;
 mod call_result;
 mod calls;
+mod describe;
 #[cfg(test)]
 pub(crate) mod fake;
 mod idle_time;

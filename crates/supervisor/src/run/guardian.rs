@@ -490,6 +490,7 @@ impl Guardian {
     }
 }
 
+/// What wakes the guardian: a timer that also counts a suspend, signals, and its sockets.
 pub(super) struct Wakeups {
     signals: SignalFd,
     timer: TimerFd,

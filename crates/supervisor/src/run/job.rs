@@ -293,6 +293,7 @@ fn repeat_flags(args: &Run, key: &str) -> Option<String> {
     Some(once_for)
 }
 
+/// `--cron` with `--once-for`: repeats a past time of the schedule, and leaves the schedule alone.
 pub(crate) struct ManualRun {
     pub(super) occurrence: Occurrence,
     /// The marker's cooldown, if the namespace allows it.

@@ -462,6 +462,8 @@ impl<'a> Supervisor<'a> {
     }
 }
 
+/// Notices that this process did not run for a while, so that a loss is blamed on a pause only if
+/// one happened.
 pub(crate) struct Pauses {
     /// The hold time of the leases.
     hold: Duration,

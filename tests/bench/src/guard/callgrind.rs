@@ -8,8 +8,7 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use loadtest::servers::cluster::{self, DevCluster, MemberProcess};
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::{self, DevCluster, MemberProcess, ServerOptions};
 use loadtest::{RunError, broken};
 use tempfile::TempDir;
 use tenure_client::{Options, Session};

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 use clap::Args;
-use loadtest::servers::deployment::ServerOptions;
+use loadtest::servers::cluster::ServerOptions;
 use loadtest::servers::environment::Environment;
 use loadtest::{RunError, broken};
 use serde::Serialize;

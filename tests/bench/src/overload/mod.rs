@@ -26,7 +26,8 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, value_parser};
 use loadtest::latency::Latencies;
-use loadtest::servers::deployment::{Deployment, ServerOptions};
+use loadtest::servers::cluster::ServerOptions;
+use loadtest::servers::deployment::Deployment;
 use loadtest::target::Contender;
 use loadtest::{RunError, broken, on_one_thread};
 use serde::Serialize;

@@ -13,9 +13,9 @@ use nix::unistd::Pid;
 use serde::Deserialize;
 use tenure_client::{Endpoint, Tls, fetch};
 
-use super::deployment::ServerOptions;
 use super::environment::Environment;
 use crate::connector::Connector;
+use crate::credential::Credential;
 use crate::embedded::{EmbeddedServer, Protocol};
 use crate::etcd::servers::EtcdPort;
 use crate::postgres::{Database, Store};
@@ -30,6 +30,29 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout of one readiness probe. The next poll retries it.
 const ANSWER_WITHIN: Duration = Duration::from_millis(250);
+
+/// Selects the servers to measure.
+#[derive(Clone, Debug, Default)]
+pub struct ServerOptions {
+    /// External servers. If this is empty, temporary servers are started.
+    pub endpoints: Vec<Endpoint>,
+    /// TLS files for external servers.
+    pub trust: Option<Trust>,
+    /// The bearer token for external servers.
+    pub token: Option<Credential>,
+    /// Whether temporary servers use TLS.
+    pub tls: bool,
+    /// Number of observers to start in addition to the voters.
+    pub observers: u64,
+    /// The protocol that clients use with temporary servers.
+    pub protocol: Protocol,
+    /// The database of temporary servers and of `postgres-rows`. Without it, servers use Raft.
+    pub store: Option<Store>,
+    /// The binary of temporary Raft members. Without it, they run this process's binary.
+    pub program: Option<String>,
+    /// Whether a killed member of a temporary Raft cluster stays down.
+    pub no_restart: bool,
+}
 
 /// The members' processes.
 pub struct Cluster {

@@ -10,11 +10,10 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use super::{MemberProcess, TIMEOUT};
+use super::{MemberProcess, ServerOptions, TIMEOUT};
 use crate::RunError;
 use crate::embedded::{self, TIED_FLAG};
 use crate::etcd::servers::EtcdPort;
-use crate::servers::deployment::ServerOptions;
 
 /// Time allowed for a graceful stop before the cluster is killed.
 const STOP_MAX: Duration = Duration::from_secs(15);

@@ -1,5 +1,5 @@
-//! Encodes the places of absent waiters in the forms that 0.1.5 knows. A member closes the
-//! connection on any other frame.
+//! Encodes the places of absent waiters in the forms that 0.1.5 knows. Such a member closes
+//! the connection on any other frame.
 //!
 //! | message | sent as |
 //! |---|---|

@@ -31,6 +31,15 @@ fn place(pool: Option<PoolRequest>, absence: Absence) -> Place {
     Place { claim: claim(), pool, ticket: TICKET, absence, remaining: Ttl::from_millis(5_000) }
 }
 
+#[test]
+fn handover_fits_into_a_sync_request() {
+    let pool = Some(PoolRequest { slots: 2, waits: true });
+    let sent = vec![place(None, Absence::Skipped), place(pool, Absence::Awaited)];
+    let frame = encode_request(&PeerRequest::Sync(places::as_sync(&sent)));
+    let Ok(PeerRequest::Sync(request)) = decode_request(&frame) else { panic!("{frame:?}") };
+    assert_eq!(places::places_of(&request), Some(sent));
+}
+
 pub(crate) fn requests() -> Vec<PeerRequest> {
     let extend = Command::Extend { token: Token::from_u64(9), ttl: Ttl::from_millis(1) };
     let forwarded = |command, expected_grant, transfer_policy| ForwardedCommand {

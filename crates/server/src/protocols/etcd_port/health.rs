@@ -86,7 +86,7 @@ async fn follow(handle: &Handle, sender: &watch::Sender<Notice>) {
     let (mut sent, mut sent_at) = (Notice::Running(Contact::Normal), Instant::now());
     let mut served_at = Instant::now();
     loop {
-        os::due().await;
+        os::upkeep::due().await;
         let status = handle.status();
         if status.serving {
             served_at = Instant::now();

@@ -318,6 +318,7 @@ pub(super) async fn check(context: RequestContext, uri: Uri) -> Response {
     answer_query(&context, &uri, Call::Check).await
 }
 
+// Unlike a session's reply, this has the length of each hold.
 /// The response to a history request.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryPage {

@@ -68,7 +68,7 @@ impl Directory {
             self.answers.send_modify(|answers| answers.retain(|id, _| ids.contains(id)));
             ids.retain(|id| round == 0 || !self.answers.borrow().contains_key(id));
             join_all(ids.into_iter().map(|id| self.ask(service, id))).await;
-            os::due().await;
+            os::upkeep::due().await;
         }
     }
 

@@ -464,6 +464,7 @@ fn quota_exceeded(what: &str, limit: usize) -> Problem {
 /// The most events or hints in a frame.
 const ITEMS_PER_FRAME: usize = 256;
 
+/// A call that stays open, and whose results the session pushes.
 /// Dropping it ends the call. Both kinds count as watches of the session.
 pub(super) enum Feed {
     Watch(WatchHandle),

@@ -4,6 +4,7 @@
 pub(super) mod bulk;
 pub(super) mod by_name;
 pub(super) mod cluster;
+mod inline_task;
 pub(super) mod jobs;
 mod keys;
 pub(super) mod queues;

@@ -198,7 +198,8 @@ impl PendingWait {
         let mut problem = None;
         self.service.backend.peek(&mut |table, at| {
             let paused = during_pause(&self.key, table, at).filter(|_| trouble.is_none());
-            problem = paused.or_else(|| Some(wait(&self.key, after, trouble, table.get(&self.key), at)));
+            problem =
+                paused.or_else(|| Some(wait_timeout(&self.key, after, trouble, table.get(&self.key), at)));
         });
         problem
     }
@@ -231,7 +232,7 @@ const READ_WITHIN: Ttl = Ttl::from_millis(500);
 
 /// The error for a timed-out wait. `trouble` is set if this member is unavailable, and gives the
 /// reason.
-pub(in crate::service) fn wait(
+pub(in crate::service) fn wait_timeout(
     key: &Key,
     after: Option<Revision>,
     trouble: Option<Unavailable>,
@@ -253,7 +254,7 @@ pub(in crate::service) fn wait(
 }
 
 /// The error for a timed-out acquire.
-fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
+fn acquire_timeout(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
     if is_free(view.as_ref()) {
         return undecided(key, at);
     }
@@ -264,7 +265,7 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 }
 
 /// The error for a timed-out acquire of a slot.
-fn pool(key: &Key, slots: u32, table: &Table, at: Reading) -> Problem {
+fn pool_timeout(key: &Key, slots: u32, table: &Table, at: Reading) -> Problem {
     if let Some(size) = table.pool_size(key).filter(|size| *size != slots) {
         let problem = still_held(key, None, at, |lease, _| {
             format!(
@@ -303,8 +304,8 @@ impl Service {
     ) {
         let explain = move |table: &Table, at| {
             during_pause(&key, table, at).unwrap_or_else(|| match slots {
-                Some(slots) => pool(&key, slots, table, at),
-                None => acquire(&key, table.get(&key), at),
+                Some(slots) => pool_timeout(&key, slots, table, at),
+                None => acquire_timeout(&key, table.get(&key), at),
             })
         };
         let mut problem = None;

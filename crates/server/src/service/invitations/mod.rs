@@ -158,7 +158,7 @@ impl InvitationService {
     /// While this member leads, promotes invited members, and deletes finished invitations.
     pub(crate) async fn pursue(self) {
         while !self.service.is_stopping() {
-            os::due().await;
+            os::upkeep::due().await;
             if !self.stored().is_empty() && self.service.status().leads {
                 if let Err(why) = self.advance().await {
                     tracing::debug!(%why, "the invitations have to wait");

@@ -288,7 +288,7 @@ impl Service {
         while !self.is_stopping() && self.backend.status().rewinds == rewinds {
             let version = self.cluster_version();
             if version >= CLUSTER_VERSION_KNOWN {
-                os::due().await;
+                os::upkeep::due().await;
                 continue;
             }
             let survey = self.survey().await;

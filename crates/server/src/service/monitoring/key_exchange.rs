@@ -34,7 +34,7 @@ impl KeyExchange {
             let due = peers.into_iter().filter(|peer| !delivered.contains_key(peer));
             let reached = join_all(due.map(|peer| self.exchange(peer, &own))).await;
             delivered.extend(reached.into_iter().flatten().map(|peer| (peer, own.clone())));
-            os::due().await;
+            os::upkeep::due().await;
         }
     }
 

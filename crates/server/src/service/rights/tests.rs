@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
-use api::calls::Reply;
+use api::calls::{Call, Reply};
 use api::wire::{Acquire, Check, Claim, Extend, Grant, Release};
 use auth::identity::{AccessControl, Audit, AuthFailure, Principal, Source};
 use futures_util::FutureExt;

@@ -305,6 +305,7 @@ fn unknown_subscription() -> Problem {
     Problem::new(Code::NotFound, message).in_field("subscription")
 }
 
+/// Passes the jobs that a batch has changed from the replica's thread to the task that gives hints.
 /// It has a lock of its own, because the board's lock is held while the table's is taken.
 #[derive(Default)]
 pub(crate) struct JobChanges {
