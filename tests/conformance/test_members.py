@@ -184,4 +184,5 @@ async def test_client_outlasts_the_start_of_a_new_cluster(driver: Driver) -> Non
         await eventually(is_refused)
         await asyncio.to_thread(tenure.start)
         success(await waiter)
-        assert await acquires_directly(client, Api(first.url))
+        # An acquire is not direct while it waits for a leader, as it may in a new cluster.
+        await eventually(lambda: acquires_directly(client, Api(first.url)))

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use socket2::Socket;
 
+/// Only `--dev` runs here.
 pub const SUPPORTS_PRODUCTION: bool = false;
 
 /// The hard limit is usually infinite, which Apple's setrlimit(2) rejects as a soft one.
@@ -40,17 +41,21 @@ pub(crate) fn abstract_address(_: &[u8]) -> io::Result<SocketAddr> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// Does nothing.
 pub fn rename_thread(_: &CStr) {}
 
+/// Does nothing.
 pub fn disable_huge_pages() {}
 
 /// A `nice` value would apply to the whole process.
 pub fn lower_thread_priority(_: i32) {}
 
+/// Always fails, because only Linux has such files.
 pub fn unnamed_file(_: &Path) -> io::Result<File> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// Reports no weakness, because only a development server runs here.
 pub fn weak_file_system(_: &Path) -> io::Result<Option<(&'static str, &'static str)>> {
     Ok(None)
 }

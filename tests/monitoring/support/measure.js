@@ -18,6 +18,12 @@ export function median(values) {
  */
 export async function bench(members, ...args) {
   const endpoints = members.map(({ address }) => address).join();
-  const { stdout } = await run(`${TENURE}-bench`, [...args, "--endpoints", endpoints, "--json", "-"]);
+  const { stdout } = await run(`${TENURE}-bench`, [
+    ...args,
+    "--endpoints",
+    endpoints,
+    "--json",
+    "-",
+  ]);
   return JSON.parse(stdout).results.tenure;
 }
