@@ -48,7 +48,7 @@ fn guide_is_short() {
     let count = |page| fs::read_to_string(page).unwrap().split_whitespace().count();
     let pages = select(|path| path.starts_with("docs/guide/") && path.ends_with(".md"));
     let words: usize = pages.into_iter().map(count).sum();
-    assert!(words <= 15_000, "the guide has {words} words, and the limit is 15,000: cut repetition");
+    assert!(words <= 12_000, "the guide has {words} words, and the limit is 12,000: cut repetition");
 }
 
 #[test]
