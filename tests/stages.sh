@@ -93,7 +93,7 @@ part weeks "$clients haproxy postgresql" 'fast tests/pytest tests/system/week -m
 part publish '' package_crates
 part consumers 'build node' 'clients/node/run consumers'
 part packaging "$clients $packaging etcd-server postgresql wine64" 'fast tests/pytest tests/system/{install,kubernetes,windows} -m packaging'
-part benches 'build etcd-server postgresql procps redis-server strace' 'cargo nextest run --no-fail-fast -p tenure-bench'
+part benches 'build etcd-server postgresql procps redis-server strace' benches
 part bench-suites "$clients $peers $programs micromamba valgrind" bench_suites
 
 gate='not search and (not packaging or first_lease)'
@@ -231,6 +231,9 @@ properties() {
 }
 
 package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,pki,client}; }
+
+# With the other packages, the dependencies have the features of the test build.
+benches() { cargo nextest run --workspace --exclude sim --exclude benches --no-fail-fast -E 'package(tenure-bench)'; }
 
 bench_suites() {
   cargo build --quiet --profile simulation --package tenure --package tenure-bench
