@@ -83,7 +83,7 @@ part properties '' properties
 part nights '' 'EXPLORER_NIGHTS=100000 PROPTEST_RNG_SEED=$seed cargo test --tests --quiet random_nights'
 part fuzz g++ 'tests/fuzz/run 10'
 part differential "$etcd" 'fast tests/pytest tests/system/etcd/differential -m search --seed=$seed'
-part robustness "$programs" 'fast tests/pytest tests/system/etcd/test_robustness.py -m search'
+part robustness "$programs" 'fast tests/pytest tests/system/etcd/{test_robustness.py,programs} -m search'
 part spellings "$py postgresql" 'fast tests/pytest tests/released -m search'
 part faults "$faults $clients" 'install_python; fast torture --seconds 120 --seed $seed'
 part database-faults "$faults root:postgresql" 'fast torture postgres --full'

@@ -1,7 +1,7 @@
 //! The interface to a service under test. All services use the same traits, so their results are
 //! comparable.
 //!
-//! A [`Target`] opens a [`Session`] for each holder, and the session makes the three calls of the
+//! A `Target` opens a `Session` for each holder, and the session makes the three calls of the
 //! holder's loop. A target only reports outcomes. It does not time, count, print or retry calls.
 
 use std::time::Duration;

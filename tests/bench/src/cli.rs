@@ -99,7 +99,7 @@ pub(crate) fn run(cli: Cli) -> Result<Exit, Failure> {
         Benchmark::Storm(args) => args.run(storm::measure),
         Benchmark::Memory(args) => args.run(memory::measure),
         Benchmark::Overload(args) => args.run(overload::measure),
-        Benchmark::Conditions(args) => args.run(),
+        Benchmark::Conditions(args) => args.run(Path::new(&tenure)),
         Benchmark::Guard(args) => args.run(),
         Benchmark::Locks(args) => args.run(&tenure, "locks/run", None),
         Benchmark::Peers(args) => args.run(&tenure, "../pytest", Some("peers")),
@@ -153,10 +153,11 @@ struct ConditionsArgs {
 }
 
 impl ConditionsArgs {
-    fn run(&self) -> Result<Exit, Failure> {
+    fn run(&self, tenure: &Path) -> Result<Exit, Failure> {
         let signal = first_signal();
-        let results =
-            self.output.run(|| conditions::measure(&self.parameters, say, || signal.get().is_some()))?;
+        let results = self
+            .output
+            .run(|| conditions::measure(&self.parameters, tenure, say, || signal.get().is_some()))?;
         Ok(match signal.get() {
             Some(signal) => Exit::Signal(*signal),
             None if results.is_complete() => Exit::Done,

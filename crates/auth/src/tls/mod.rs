@@ -13,9 +13,9 @@
 //! * Generated keys are ECDSA P-256, and the key exchange is X25519MLKEM768, X25519 or P-256. The
 //!   client port also uses P-384, but only with a client that offers none of these.
 //! * Only the client port resumes sessions, and only while their certificates are valid and its CAs
-//!   are unchanged ([`resumption`]).
+//!   are unchanged (`resumption`).
 //! * A new certificate applies to new connections. Open ones are unaffected.
-//! * A connection ends once the CA of the other side's certificate is retired ([`issuer`]).
+//! * A connection ends once the CA of the other side's certificate is retired (`issuer`).
 //!
 //! This module also provides the wall clock for the expiry of certificates, client tokens and join
 //! tokens, and for the audit log. That clock has no effect on leases.

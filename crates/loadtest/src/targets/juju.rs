@@ -4,7 +4,7 @@
 //! Unlike that tool, this one recovers from errors. It retries a throttled login on the same
 //! connection with backoff, repeats an operation that timed out, and fails over to the next server.
 //!
-//! Juju has no fencing tokens, so every grant gets [`NO_TOKEN`] and tokens are not checked. A
+//! Juju has no fencing tokens, so every grant gets `NO_TOKEN` and tokens are not checked. A
 //! holder's belief starts before the claim is sent, and is shortened to allow for clock drift.
 
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The implementations of [`Target`](crate::target::Target).
+//! The implementations of `Target`.
 
 pub mod etcd;
 pub mod juju;

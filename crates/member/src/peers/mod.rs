@@ -21,7 +21,7 @@
 //! and the newest common one is used. A response carries the id of its request.
 //!
 //! * A member has one outbound connection to each other member, which all its links to that member
-//!   share. A caller's new connection replaces its old one, unless the two are [`duplicates`].
+//!   share. A caller's new connection replaces its old one, unless the two are `duplicates`.
 //! * A failed connection fails all its pending requests, and the next request reconnects. Unless
 //!   the connection was stable, there is a backoff of at most 250 ms, during which requests fail at
 //!   once. A member that is down therefore causes no delay.
@@ -29,8 +29,8 @@
 //!   and for the hellos are all bounded. So is a caller's silence, except between its requests.
 //! * Repeated connection errors are logged once.
 //! * Everything runs on the replica's thread, so clients cannot delay it.
-//! * [`socket`] opens all connections, and [`secure`] adds TLS. With TLS, a hello must match the
-//!   sender's certificate. With the PostgreSQL store, [`pinning`] takes the place of a CA.
+//! * `socket` opens all connections, and `secure` adds TLS. With TLS, a hello must match the
+//!   sender's certificate. With the PostgreSQL store, `pinning` takes the place of a CA.
 //! * Each side ends a connection once it no longer trusts the CA of the other side's certificate.
 
 mod dial;

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! The folder is marked first, because reading can be slow. If the process is killed, no server
-//! starts from the folder, and the command can start over in it. [`schema`] restores into a
-//! PostgreSQL database instead, and [`rebuild`] also sets up a new machine.
+//! starts from the folder, and the command can start over in it. `schema` restores into a
+//! PostgreSQL database instead, and `rebuild` also sets up a new machine.
 //!
 //! The epoch (upper half) of the new
 //! tokens is at least the number of seconds since 2020, so restoring a backup again gives higher

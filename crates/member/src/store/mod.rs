@@ -1,6 +1,6 @@
 //! Starts the replica on the configured store. The rest of the server is the same for both stores.
 //!
-//! | | [`raft`] | [`postgres`] |
+//! | | `raft` | `postgres` |
 //! |---|---|---|
 //! | log and snapshots | in each member's data folder | in the database |
 //! | cluster id | in the data folder | in the database |

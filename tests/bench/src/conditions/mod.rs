@@ -20,7 +20,7 @@ mod trial;
 mod workload;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -58,7 +58,7 @@ pub(crate) struct Conditions {
     /// Number of clusters that run side by side. They compete for the processors.
     #[arg(long, value_name = "N", default_value = "1", value_parser = count(1..=64))]
     parallel: usize,
-    /// The tenure binary that runs the servers [default: this one].
+    /// The tenure binary that runs the servers [default: as for the other benchmarks].
     #[arg(long, value_name = "FILE")]
     tenure: Option<PathBuf>,
     /// Keep the members' logs in DIR/SYSTEM-CONDITION, replacing earlier ones.
@@ -88,6 +88,7 @@ fn selected<T: ValueEnum + PartialEq>(named: &[T]) -> Vec<T> {
 /// No selected condition applies to a selected system, or a program is missing.
 pub(crate) fn measure(
     options: &Conditions,
+    tenure: &Path,
     progress: impl Fn(String),
     stop: impl Fn() -> bool + Sync,
 ) -> Result<Results, RunError> {
@@ -99,7 +100,7 @@ pub(crate) fn measure(
                 .into(),
         ));
     }
-    let tenure = Binary::open("--tenure", &options.tenure.clone().map_or_else(std::env::current_exe, Ok)?)?;
+    let tenure = Binary::open("--tenure", options.tenure.as_deref().unwrap_or(tenure))?;
     let etcd = check_programs(&pairs)?;
     raise_file_limit(options.parallel.min(pairs.len()) * TRIAL_FILES)?;
     let queue = Mutex::new(pairs.iter().copied().enumerate());

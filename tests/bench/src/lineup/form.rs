@@ -38,7 +38,7 @@ pub(super) struct Form {
     pub(super) sharing: Sharing,
     /// `-bulk` or `-session`: one request extends many leases of a holder.
     pub(super) is_grouped: bool,
-    /// `@PROGRAM`: the server to run instead of the one in `PATH`, or instead of this binary.
+    /// `@PROGRAM`: the server to run instead of the one in `PATH`, or instead of `TENURE_BIN`.
     pub(super) program: Option<&'static str>,
 }
 
@@ -98,7 +98,7 @@ impl Form {
         self.sharing == Sharing::Stream || (self.software == Software::Tenure && self.is_grouped)
     }
 
-    /// Whether the form runs the servers of this binary. Other forms are compared with such a one.
+    /// Whether the form runs the servers of `TENURE_BIN`. Other forms are compared with such a one.
     pub(super) fn is_ours(self) -> bool {
         self.software == Software::Tenure && self.program.is_none()
     }

@@ -46,7 +46,17 @@ def build() -> None:
     run(HERE / "tools", "build")
 
 
-@pytest.fixture(scope="module", params=["raft", "postgres", "tls", "control"])
+#: The cases mostly wait for ttls, so each cluster has a worker. `control` tests only the judge.
+KINDS = [
+    *(
+        pytest.param(kind, marks=[pytest.mark.workers(3), pytest.mark.xdist_group(kind)])
+        for kind in ("raft", "postgres", "tls")
+    ),
+    pytest.param("control", marks=pytest.mark.search),
+]
+
+
+@pytest.fixture(scope="module", params=KINDS)
 def servers(request: pytest.FixtureRequest) -> Iterator[tuple[Cluster, Access]]:
     with contextlib.ExitStack() as stack:
         cluster = CLUSTERS[request.param](stack)

@@ -48,7 +48,7 @@ pub struct ServerOptions {
     pub protocol: Protocol,
     /// The database of temporary servers and of `postgres-rows`. Without it, servers use Raft.
     pub store: Option<Store>,
-    /// The binary of temporary Raft members. Without it, they run this process's binary.
+    /// The binary of temporary Raft members. Without it, they run [`process::tenure`].
     pub program: Option<String>,
     /// Whether a killed member of a temporary Raft cluster stays down.
     pub no_restart: bool,
