@@ -46,13 +46,10 @@ def build() -> None:
     run(HERE / "tools", "build")
 
 
-#: The cases mostly wait for ttls, so each cluster has a worker. `control` tests only the judge.
+#: Each cluster takes over ten minutes, and two at a time saturate two cores.
 KINDS = [
-    *(
-        pytest.param(kind, marks=[pytest.mark.workers(3), pytest.mark.xdist_group(kind)])
-        for kind in ("raft", "postgres", "tls")
-    ),
-    pytest.param("control", marks=pytest.mark.search),
+    "raft",
+    *(pytest.param(kind, marks=pytest.mark.search) for kind in ("postgres", "tls", "control")),
 ]
 
 
