@@ -13,7 +13,7 @@ use crate::wait::until;
 pub fn binary() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
         env::var("CARGO_BIN_EXE_tenure").unwrap_or_else(|_| {
-            // A test of another package, or one that runs without Cargo, lies below the binary's folder.
+            // Cargo sets that variable only for the package's own tests. Others search the folders above.
             let test = env::current_exe().unwrap();
             let found = test.ancestors().map(|folder| folder.join("tenure")).find(|path| path.is_file());
             found.expect("run `cargo build` first").display().to_string()
